@@ -13,7 +13,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import IO, Any, Final
 
 from podling.node.images import descriptors, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
@@ -40,7 +40,7 @@ def load(store: ImageStore, source: Path, name: str = "") -> list[Image]:
         return [*_load(store, Path(folder), name)]
 
 
-def save(store: ImageStore, images: Sequence[Image], file: BinaryIO) -> None:
+def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
     """Write images as one tar archive."""
     index, listed = [], []
     blobs = dict[str, None]()
