@@ -13,7 +13,7 @@ import click
 from podling.aiokit import logs
 from podling.cli.options import directory
 from podling.launcher import cluster_file
-from podling.launcher.cluster_file import launcher_of, store_of
+from podling.launcher.cluster_file import shim_of, store_of
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_server import redirect_output
@@ -50,11 +50,11 @@ def server(layout: Layout, name: str) -> None:
 def node(layout: Layout, name: str) -> None:
     """Run the agent of node NAME (such as node-1) in the foreground.
 
-    Its launcher, which owns the pods, is started beside it unless it runs, and outlives it.
+    Its shim, which owns the pods, is started beside it unless it runs, and outlives it.
     """
     _check(layout, name)
-    if process_lock.holder(layout.lock(launcher_of(name))) is None:
-        _start_beside(layout, launcher_of(name))
+    if process_lock.holder(layout.lock(shim_of(name))) is None:
+        _start_beside(layout, shim_of(name))
     sys.exit(_run(layout, name))
 
 

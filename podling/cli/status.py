@@ -33,10 +33,10 @@ def _text(seen: ClusterStatus) -> str:
         facts = (*numbers, replica.pid, replica.store_pid)
         told = ("-" if fact is None else str(fact) for fact in facts)
         replicas.append((replica.name, replica.role, *told))
-    nodes = [("NODE", "READY", "ADDRESS", "PID", "LAUNCHER")]
+    nodes = [("NODE", "READY", "ADDRESS", "PID", "SHIM")]
     for node in seen.nodes:
-        pid, launcher = (str(number or "-") for number in (node.pid, node.launcher_pid))
-        nodes.append((node.name, node.ready, node.address, pid, launcher))
+        pid, shim = (str(number or "-") for number in (node.pid, node.shim_pid))
+        nodes.append((node.name, node.ready, node.address, pid, shim))
     title = f"cluster in {seen.directory}, API at {seen.api_url}"
     return "\n".join([title, "", *_aligned(replicas), "", *_aligned(nodes)])
 

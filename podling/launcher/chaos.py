@@ -13,13 +13,13 @@ from typing import Any
 
 from podling.kube.kinds import POD
 from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import Cluster, launcher_of, member_of, store_of
+from podling.launcher.cluster_file import Cluster, member_of, shim_of, store_of
 from podling.launcher.errors import LauncherError
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.status import observe
 from podling.launcher.waiting import wait_for
-from podling.node.runtime.launcher import leftovers, process_table
-from podling.node.runtime.launcher.process_files import MARKER, ProcessFiles, StateError
+from podling.node.runtime.shim import leftovers, process_table
+from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
 
 DEAD_SECONDS = 20.0
 ASK_SECONDS = 5.0
@@ -63,7 +63,7 @@ class Chaos:
         )
         if hit.node and not hit.containers:
             try:
-                leftovers.kill_leftovers(self._layout.launcher_state(hit.node))
+                leftovers.kill_leftovers(self._layout.shim_state(hit.node))
             except StateError as error:
                 raise ChaosError(f"its pods cannot be found: {error}") from error
         return hit.description
@@ -108,8 +108,8 @@ class Chaos:
         if target in {replica.name for replica in cluster.replicas}:
             return _replica(target, target)
         if target in {node.name for node in cluster.nodes}:
-            # The agent first, lest it sees its launcher die and says so.
-            return Target(target, (target, launcher_of(target)), node=target)
+            # The agent first, lest it sees its shim die and says so.
+            return Target(target, (target, shim_of(target)), node=target)
         if target.startswith("pod/"):
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
         known = dict.fromkeys(map(member_of, cluster.process_names))
@@ -154,7 +154,7 @@ class Chaos:
 
     def _signal_pods(self, hit: Target, number: signal.Signals) -> None:
         try:
-            identity = ProcessFiles(self._layout.launcher_state(hit.node)).load_identity()
+            identity = ProcessFiles(self._layout.shim_state(hit.node)).load_identity()
         except StateError as error:
             raise ChaosError(f"its pods cannot be found: {error}") from error
         if identity is None:

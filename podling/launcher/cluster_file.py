@@ -18,7 +18,7 @@ from podling.launcher.private_files import write_private
 from podling.launcher.timings import PROFILES
 
 VERSION = 1
-LAUNCHER_SUFFIX = "-launcher"
+SHIM_SUFFIX = "-shim"
 STORE_SUFFIX = "-store"
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be parted into services, pods, nodes and replicas."""
@@ -104,7 +104,7 @@ class Cluster:
         return (
             *(store_of(replica.name) for replica in self.replicas),
             *(replica.name for replica in self.replicas),
-            *(launcher_of(node.name) for node in self.nodes),
+            *(shim_of(node.name) for node in self.nodes),
             *(node.name for node in self.nodes),
         )
 
@@ -120,14 +120,14 @@ def store_of(replica: str) -> str:
     return f"{replica}{STORE_SUFFIX}"
 
 
-def launcher_of(node: str) -> str:
+def shim_of(node: str) -> str:
     """The process that owns the pods of that node."""
-    return f"{node}{LAUNCHER_SUFFIX}"
+    return f"{node}{SHIM_SUFFIX}"
 
 
 def member_of(process: str) -> str:
     """The replica or node that the process belongs to: what people start, stop and break."""
-    return process.removesuffix(STORE_SUFFIX).removesuffix(LAUNCHER_SUFFIX)
+    return process.removesuffix(STORE_SUFFIX).removesuffix(SHIM_SUFFIX)
 
 
 Entry = TypeVar("Entry", ReplicaEntry, NodeEntry)

@@ -97,9 +97,9 @@ class Layout:
         """
         return Path("run") / f"{name}.sock"
 
-    def launcher_state(self, node: str) -> Path:
-        """Where the node's launcher remembers its processes."""
-        return self.data(node) / "launcher"
+    def shim_state(self, node: str) -> Path:
+        """Where the node's shim remembers its processes."""
+        return self.data(node) / "shim"
 
     @contextlib.contextmanager
     def reach(self, name: str) -> Iterator[str]:

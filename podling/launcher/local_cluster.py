@@ -31,8 +31,8 @@ from podling.launcher.forking import (
 from podling.launcher.layout import Layout
 from podling.launcher.private_files import UNFINISHED, try_lock
 from podling.launcher.waiting import Deadline, WaitTimeout, wait_for
-from podling.node.runtime.launcher import leftovers, process_table
-from podling.node.runtime.launcher.process_files import StateError
+from podling.node.runtime.shim import leftovers, process_table
+from podling.node.runtime.shim.process_files import StateError
 
 LISTENER_SECONDS = 3.0
 DOWN_SECONDS = 120.0
@@ -283,7 +283,7 @@ class LocalCluster:
             raise ClusterError(str(error)) from None
 
     def _register_again(self, deleted: Sequence[str], started: dict[str, StartedProcess]) -> None:
-        """An agent registers its node when it starts; the pods are its launcher's and go on."""
+        """An agent registers its node when it starts; the pods are its shim's and go on."""
         for name in deleted:
             if name not in started:
                 self._say(f"{name} was deleted from the cluster: its agent registers it again")
@@ -326,8 +326,8 @@ class LocalCluster:
         raise ClusterError(f"some of {', '.join(names)} do not end, even when killed")
 
     def _sweep(self) -> None:
-        """End what pods of a launcher that was killed left behind, where nobody else did."""
-        for state in (self.layout.root / "data").glob("*/launcher"):
+        """End what pods of a shim that was killed left behind, where nobody else did."""
+        for state in (self.layout.root / "data").glob("*/shim"):
             try:
                 leftovers.kill_leftovers(state)
             except StateError as error:

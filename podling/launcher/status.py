@@ -15,7 +15,7 @@ from podling.launcher.cluster_file import (
     Cluster,
     NodeEntry,
     ReplicaEntry,
-    launcher_of,
+    shim_of,
     store_of,
 )
 from podling.launcher.forking import process_lock
@@ -46,7 +46,7 @@ class NodeState:
     """True, False or Unknown, as the cluster sees it."""
     address: str
     pid: int | None
-    launcher_pid: int | None
+    shim_pid: int | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,5 +111,5 @@ def _node(layout: Layout, node: NodeEntry, readiness: dict[str, str]) -> NodeSta
         ready=readiness.get(node.name, "Unknown"),
         address=node.address,
         pid=_pid(layout, node.name),
-        launcher_pid=_pid(layout, launcher_of(node.name)),
+        shim_pid=_pid(layout, shim_of(node.name)),
     )

@@ -13,7 +13,7 @@ import signal
 
 from podling.aiokit.clock import WallClock
 from podling.launcher import addresses, cluster_file, credentials
-from podling.launcher.cluster_file import Cluster, NodeEntry, launcher_of
+from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.layout import Layout
@@ -55,14 +55,14 @@ class ThisMachine:
             credentials.ensure(self._layout, grown, self._clock, lambda _: None)
             cluster_file.save(grown, self._layout.cluster_file)
             fork = ForkClient(self._layout)
-            for process in (launcher_of(entry.name), entry.name):
+            for process in (shim_of(entry.name), entry.name):
                 fork.start(process)
         return entry.name
 
     def _delete(self, name: str) -> None:
         with locked(self._layout.busy(BUSY)):
             cluster = cluster_file.load(self._layout.cluster_file)
-            for process in (name, launcher_of(name)):
+            for process in (name, shim_of(name)):
                 self._stop(process)
             cluster_file.save(_without(cluster, name), self._layout.cluster_file)
             shutil.rmtree(self._layout.data(name), ignore_errors=True)

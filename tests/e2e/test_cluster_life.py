@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from podling.launcher import cluster_file
-from podling.node.runtime.launcher import process_table
+from podling.node.runtime.shim import process_table
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 
@@ -46,7 +46,7 @@ def test_up_again_starts_only_what_is_missing(podling: Shell) -> None:
     before = podling.status()
     podling("up")
     (node,), (same,) = before["nodes"], podling.status()["nodes"]
-    assert (same["pid"], same["launcher_pid"]) == (node["pid"], node["launcher_pid"])
+    assert (same["pid"], same["shim_pid"]) == (node["pid"], node["shim_pid"])
     podling("chaos", "kill", "replica-2")
     podling("chaos", "kill", "node-1")
     podling("up")
@@ -195,7 +195,7 @@ def test_a_cluster_ends_with_the_pytest_that_made_it(tmp_path: Path) -> None:
     with inner_pytest(tmp_path, code) as (inner, _):
         eventually(lambda: bool(where.read_text()), 120, lambda: "the inner test")
         shell = Shell(Path(where.read_text()).parent)
-        assert len(shell.processes()) >= 4, "fork server, replica, launcher, node"
+        assert len(shell.processes()) >= 4, "fork server, replica, shim, node"
         inner.kill()
     shell.wait_until_gone()
     eventually(lambda: not shell.root.exists(), 60, lambda: f"{shell.root} to be removed")

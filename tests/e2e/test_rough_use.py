@@ -65,12 +65,12 @@ def kept(tmp_path_factory: pytest.TempPathFactory) -> Path:
             ["member.json", "restore it"],
         ),
         (
-            lambda root: (root / "data" / "node-1" / "launcher" / "launcher.json").write_text("{"),
-            ["launcher.json is damaged", "remove this file"],
+            lambda root: (root / "data" / "node-1" / "shim" / "shim.json").write_text("{"),
+            ["shim.json is damaged", "remove this file"],
         ),
         (lambda root: (root / "pki" / "ca.key").unlink(), ["authority", "restore ca.crt"]),
     ],
-    ids=["cluster.yaml", "data", "log", "log-byte", "member.json", "launcher.json", "ca.key"],
+    ids=["cluster.yaml", "data", "log", "log-byte", "member.json", "shim.json", "ca.key"],
 )
 def test_damage_is_refused_with_what_to_do_and_costs_nothing(
     podling: Shell, kept: Path, harm: Callable[[Path], object], words: list[str]
@@ -114,7 +114,7 @@ def test_chaos_hits_only_what_runs_and_kills_only_what_it_can_start_again(podlin
 def test_down_ends_what_pods_left_when_everything_was_killed_at_once(podling: Shell) -> None:
     podling("up", *SMALL)
     run_pod(podling, "sh", "-c", "setsid sleep 1000 & exec sleep 1000")
-    names = ("forkserver", "replica-1", "node-1-launcher", "node-1")
+    names = ("forkserver", "replica-1", "node-1-shim", "node-1")
     for victim in [pid(podling, name) for name in names]:
         os.kill(victim, signal.SIGKILL)
     locks = [podling.root / "run" / f"{name}.lock" for name in names]
@@ -126,13 +126,13 @@ def test_down_ends_what_pods_left_when_everything_was_killed_at_once(podling: Sh
     podling.wait_until_gone()
 
 
-def test_a_node_without_its_launcher_is_not_ready_and_up_brings_it_back(podling: Shell) -> None:
+def test_a_node_without_its_shim_is_not_ready_and_up_brings_it_back(podling: Shell) -> None:
     podling("up", *SMALL)
     run_pod(podling, "sleep", "1000")
-    os.kill(pid(podling, "node-1-launcher"), signal.SIGKILL)
+    os.kill(pid(podling, "node-1-shim"), signal.SIGKILL)
     ready = ("kubectl", "wait", "--for=condition=Ready=false", "node/node-1", "--timeout=60s")
     podling(*ready)
-    assert "launcher" in podling("kubectl", "describe", "node", "node-1")
+    assert "shim" in podling("kubectl", "describe", "node", "node-1")
     podling("up")
     podling("kubectl", "wait", "--for=condition=Ready", "node/node-1", "--timeout=60s")
 

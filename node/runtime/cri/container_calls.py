@@ -15,10 +15,10 @@ from podling.node.runtime.cri import container_process, images, statuses
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
 from podling.node.runtime.cri.images import NoCommand
-from podling.node.runtime.cri.launcher_client import LauncherClient, LauncherGone
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
-from podling.node.runtime.launcher.protocol import ErrorCode, ExecSpec, LauncherError
+from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
+from podling.node.runtime.shim.protocol import ErrorCode, ExecSpec, ShimError
 from podling.node.runtime.streaming.process_streams import Wanted
 from podling.node.runtime.streaming.remote_command import CommandError
 from podling.node.runtime.streaming.streaming_server import StreamingServer
@@ -43,7 +43,7 @@ class ContainerCalls:
     def __init__(
         self,
         table: PodTable,
-        launcher: LauncherClient,
+        shim: ShimClient,
         container_images: ContainerImages,
         ids: IdSource,
         environment: Mapping[str, str],
@@ -55,7 +55,7 @@ class ContainerCalls:
         `remover` deletes what containers wrote, which may be much, beside the event loop.
         """
         self._table = table
-        self._launcher = launcher
+        self._shim = shim
         self._images = container_images
         self._ids = ids
         self._environment = environment
@@ -122,15 +122,15 @@ class ContainerCalls:
             sandbox,
             self._table.files.folder(sandbox.id),
             self._environment,
-            own_mounts=self._launcher.capabilities.get("mount_namespace", "none") != "none",
+            own_mounts=self._shim.capabilities.get("mount_namespace", "none") != "none",
         )
-        if self._launcher.trouble:
-            raise CriError("unavailable", self._launcher.trouble)
+        if self._shim.trouble:
+            raise CriError("unavailable", self._shim.trouble)
         settled = self._starting[record.id] = asyncio.Event()
         try:
-            # On disk before the launcher is called: an interrupted start is not taken for none.
+            # On disk before the shim is called: an interrupted start is not taken for none.
             self._table.files.save_container(replace(record, started=True))
-            process = await _launched(self._launcher.start_process(record.id, spec))
+            process = await _launched(self._shim.start_process(record.id, spec))
             self._table.set_process(process)
         finally:
             record.started = True
@@ -190,14 +190,12 @@ class ContainerCalls:
         self, request: cri.ReopenContainerLogRequest
     ) -> cri.ReopenContainerLogResponse:
         record = self._table.container(request.container_id)
-        await _launched(self._launcher.reopen_log(record.id))
+        await _launched(self._shim.reopen_log(record.id))
         return cri.ReopenContainerLogResponse()
 
     async def ExecSync(self, request: cri.ExecSyncRequest) -> cri.ExecSyncResponse:
         """Cancelling this ends the command."""
-        result = await _launched(
-            self._launcher.exec(request.container_id, self._exec_spec(request))
-        )
+        result = await _launched(self._shim.exec(request.container_id, self._exec_spec(request)))
         if result.timed_out:
             raise CriError(
                 "deadline_exceeded", f"command {request.cmd[0]!r} timed out ({request.timeout} s)"
@@ -212,10 +210,8 @@ class ContainerCalls:
 
         async def execute(stdin: int, stdout: int, stderr: int) -> int:
             try:
-                return await self._launcher.exec_on(
-                    request.container_id, spec, stdin, stdout, stderr
-                )
-            except (LauncherError, LauncherGone) as error:
+                return await self._shim.exec_on(request.container_id, spec, stdin, stdout, stderr)
+            except (ShimError, ShimGone) as error:
                 raise CommandError(str(error)) from None
 
         wanted = Wanted(request.stdin, request.stdout, request.stderr, request.tty)
@@ -229,15 +225,15 @@ class ContainerCalls:
 
         async def attach(stdin: int, stdout: int, stderr: int) -> int:
             try:
-                await self._launcher.attach(record.id, stdin, stdout, stderr, types=request.stdin)
-            except (LauncherError, LauncherGone) as error:
+                await self._shim.attach(record.id, stdin, stdout, stderr, types=request.stdin)
+            except (ShimError, ShimGone) as error:
                 raise CommandError(str(error)) from None
             return 0
 
         async def resize(width: int, height: int) -> None:
             try:
-                await self._launcher.resize(record.id, width, height)
-            except (LauncherError, LauncherGone) as error:
+                await self._shim.resize(record.id, width, height)
+            except (ShimError, ShimGone) as error:
                 log.debug("a terminal keeps its size: %s", error)
 
         wanted = Wanted(request.stdin, request.stdout, request.stderr, request.tty)
@@ -264,17 +260,17 @@ class ContainerCalls:
             record.config, record.image.stop_signal if record.image else ""
         )
         try:
-            self._table.set_process(await self._launcher.stop_process(record.id, number, grace))
-        except LauncherError as error:
+            self._table.set_process(await self._shim.stop_process(record.id, number, grace))
+        except ShimError as error:
             if error.code != "not_found":
                 raise CriError(_CODES[error.code], str(error)) from None
-        except LauncherGone as error:
+        except ShimGone as error:
             raise CriError("unavailable", str(error)) from None
 
     async def remove(self, record: ContainerRecord) -> None:
         await self.stop(record, grace=0)
         if record.started:
-            await _launched(self._launcher.forget(record.id))
+            await _launched(self._shim.forget(record.id))
         changes = self._table.files.delete_container(record)
         if record.image:
             self._remover.submit(shutil.rmtree, changes, ignore_errors=True)
@@ -307,7 +303,7 @@ def _user_name(config: cri.ContainerConfig) -> str:
 async def _launched(call: Awaitable[T]) -> T:
     try:
         return await call
-    except LauncherError as error:
+    except ShimError as error:
         raise CriError(_CODES[error.code], str(error)) from None
-    except LauncherGone as error:
+    except ShimGone as error:
         raise CriError("unavailable", str(error)) from None

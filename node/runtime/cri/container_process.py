@@ -7,7 +7,7 @@ from pathlib import PurePath
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import linux_capabilities, pod_files
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.launcher.protocol import Bind, ExecSpec, ImageRoot, ProcessSpec
+from podling.node.runtime.shim.protocol import Bind, ExecSpec, ImageRoot, ProcessSpec
 
 DEFAULT_ENVIRONMENT: Mapping[str, str] = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -143,7 +143,7 @@ def _binds(
     ]
     if own_mounts:
         if not record.image and not _cover(record, folder):
-            # Bound upon themselves, they are seen though the launcher hides what is around them.
+            # Bound upon themselves, they are seen though the shim hides what is around them.
             binds += [Bind(str(folder / name), str(folder / name)) for name in ("tmp", "work")]
         taken = {bind.target for bind in binds}
         for name, target, present in (

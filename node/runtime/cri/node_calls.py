@@ -6,8 +6,8 @@ from importlib import metadata
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
-from podling.node.runtime.cri.launcher_client import LauncherClient
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
+from podling.node.runtime.cri.shim_client import ShimClient
 
 UNENFORCED = "CPU and memory limits are accepted and not enforced: pods are plain processes"
 
@@ -15,8 +15,8 @@ UNENFORCED = "CPU and memory limits are accepted and not enforced: pods are plai
 class NodeCalls:
     """Request in, response out; raises CriError."""
 
-    def __init__(self, launcher: LauncherClient, network: PodNetwork) -> None:
-        self._launcher = launcher
+    def __init__(self, shim: ShimClient, network: PodNetwork) -> None:
+        self._shim = shim
         self._network = network
 
     def unary(self) -> list[Callable[..., Awaitable[object]]]:
@@ -39,12 +39,12 @@ class NodeCalls:
         )
         response.status.conditions.extend(
             [
-                _condition("RuntimeReady", "LauncherUnreachable", self._launcher.trouble),
+                _condition("RuntimeReady", "ShimUnreachable", self._shim.trouble),
                 _condition("NetworkReady", "NetworkNotConfigured", self._network.trouble),
             ]
         )
         if request.verbose:
-            found = {**self._launcher.capabilities, "limits": UNENFORCED}
+            found = {**self._shim.capabilities, "limits": UNENFORCED}
             response.info["capabilities"] = json.dumps(found)
         return response
 

@@ -1,7 +1,7 @@
 """All sandboxes and containers of the node, with the processes behind them, in memory.
 
 Combines the records (what was requested; this process's own files) with the processes
-(what happened; the launcher's). Every change of a container's state becomes an event once.
+(what happened; the shim's). Every change of a container's state becomes an event once.
 """
 
 from podling.aiokit.clock import WallClock
@@ -11,7 +11,7 @@ from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.record_files import RecordFiles
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.launcher.protocol import ProcessRecord
+from podling.node.runtime.shim.protocol import ProcessRecord
 
 _STATE_EVENTS = {
     cri.CONTAINER_RUNNING: cri.CONTAINER_STARTED_EVENT,
@@ -111,7 +111,7 @@ class PodTable:
         self._emit(record.id, record.sandbox_id, cri.CONTAINER_DELETED_EVENT)
 
     def set_process(self, process: ProcessRecord) -> None:
-        """What the launcher says of one container; an end, once known, stays."""
+        """What the shim says of one container; an end, once known, stays."""
         record = self.find_container(process.id)
         if record is None:
             return
@@ -121,7 +121,7 @@ class PodTable:
         self._show(record)
 
     def set_processes(self, processes: list[ProcessRecord]) -> list[str]:
-        """All that the launcher knows; returns the ids of those that no container here owns."""
+        """All that the shim knows; returns the ids of those that no container here owns."""
         self._processes = {process.id: process for process in processes}
         for record in self.containers():
             self._show(record)

@@ -22,7 +22,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import User
 from podling.node.runtime.cri import pod_files
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
-from podling.node.runtime.launcher.process_files import damaged, read_json, write_json
+from podling.node.runtime.shim.process_files import damaged, read_json, write_json
 
 M = TypeVar("M", bound=Message)
 

@@ -1,6 +1,6 @@
 """What the CRI server remembers of sandboxes and containers. Pure.
 
-Whether a container runs is not here: the launcher knows that.
+Whether a container runs is not here: the shim knows that.
 """
 
 from collections.abc import Mapping
@@ -60,6 +60,6 @@ class ContainerRecord:
     log_path: str
     """Absolute; empty: output is thrown away."""
     started: bool = False
-    """Whether its start was requested from the launcher."""
+    """Whether its start was requested from the shim."""
     image: ContainerImage | None = None
     """None if it sees the node's files."""

@@ -21,15 +21,15 @@ from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.image_calls import ImageCalls
 from podling.node.runtime.cri.images import ImageTable
-from podling.node.runtime.cri.launcher_client import LauncherClient, LauncherGone
 from podling.node.runtime.cri.node_calls import NodeCalls
 from podling.node.runtime.cri.pod_network import PodNetwork
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.record_files import RecordFiles
 from podling.node.runtime.cri.sandbox_calls import SandboxCalls
+from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.cri.stats_calls import StatsCalls
-from podling.node.runtime.launcher.protocol import LauncherError, ProcessRecord
-from podling.node.runtime.launcher.server import SOCKET_PATH_LIMIT
+from podling.node.runtime.shim.protocol import ProcessRecord, ShimError
+from podling.node.runtime.shim.server import SOCKET_PATH_LIMIT
 from podling.node.runtime.streaming.streaming_server import StreamingServer
 
 log = logging.getLogger(__name__)
@@ -50,16 +50,16 @@ class RuntimeConfig:
     """Where it serves CRI; at most 107 bytes, in a folder that exists."""
     state_dir: Path
     """Its records, and the pods' own folders; made if missing."""
-    launcher_socket: Path
-    """`LauncherConfig.socket_path` of the node's launcher."""
+    shim_socket: Path
+    """`ShimConfig.socket_path` of the node's shim."""
     image_store: Path
     """Where pulled images are; nodes of one machine may share it."""
     images: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Image names, with or without tag, to commands of this node with their arguments."""
     environment: Mapping[str, str] = field(default_factory=dict)
     """What every container has, such as `PATH`; its own variables win."""
-    launcher_timeout: float = 5.0
-    """Seconds to wait for the launcher when starting."""
+    shim_timeout: float = 5.0
+    """Seconds to wait for the shim when starting."""
 
 
 class RuntimeServer:
@@ -80,23 +80,21 @@ class RuntimeServer:
         self._ids = ids
         self._events = EventStream()
         self._table = PodTable(RecordFiles(config.state_dir), self._events, wall_clock)
-        self._launcher = LauncherClient(
-            config.launcher_socket, rng, self._snapshot, self._table.set_process
-        )
+        self._shim = ShimClient(config.shim_socket, rng, self._snapshot, self._table.set_process)
         self._streaming = StreamingServer(ids)
         self._tasks = TaskSet("runtime")
         self._remover: ThreadPoolExecutor | None = None
         self._server: grpc.aio.Server | None = None
 
     async def start(self) -> None:
-        """Raises StateError if a record is damaged, LauncherGone if there is no launcher, OSError
+        """Raises StateError if a record is damaged, ShimGone if there is no shim, OSError
         if the socket cannot be bound."""
         path = self._config.socket_path
         if len(os.fsencode(path)) > SOCKET_PATH_LIMIT:
             raise OSError(f"socket path {path} is longer than {SOCKET_PATH_LIMIT} bytes")
         self._table.load()
         self._network.restore({record.id: record.addresses for record in self._table.sandboxes()})
-        await self._launcher.start(self._config.launcher_timeout)
+        await self._shim.start(self._config.shim_timeout)
         # Threads start with the first folder to remove, not before.
         self._remover = ThreadPoolExecutor(1, thread_name_prefix="runtime-files")
         await self._streaming.start()
@@ -116,7 +114,7 @@ class RuntimeServer:
             await self._server.stop(STOP_GRACE)
         await self._streaming.stop()
         await self._tasks.close()
-        await self._launcher.stop()
+        await self._shim.stop()
         if self._remover is not None:
             self._remover.shutdown(wait=True, cancel_futures=False)
         self._config.socket_path.unlink(missing_ok=True)
@@ -128,7 +126,7 @@ class RuntimeServer:
             ImageTable(self._config.images), store, Puller(store, remover), self._gives_own_roots
         )
         containers = ContainerCalls(
-            table, self._launcher, images, self._ids, self._config.environment, self._streaming,
+            table, self._shim, images, self._ids, self._config.environment, self._streaming,
             remover,
         )  # fmt: skip
         sandboxes = SandboxCalls(
@@ -136,7 +134,7 @@ class RuntimeServer:
         )
         sandboxes.clean_up()
         calls = [
-            *NodeCalls(self._launcher, self._network).unary(),
+            *NodeCalls(self._shim, self._network).unary(),
             *sandboxes.unary(),
             *containers.unary(),
             *StatsCalls(table).unary(),
@@ -156,17 +154,17 @@ class RuntimeServer:
         return server
 
     def _gives_own_roots(self) -> bool:
-        return self._launcher.capabilities.get("mount_namespace") == "root"
+        return self._shim.capabilities.get("mount_namespace") == "root"
 
     def _snapshot(self, processes: list[ProcessRecord]) -> None:
         for process_id in self._table.set_processes(processes):
-            # Its record went while the launcher was away: no request will refer to it.
+            # Its record went while the shim was away: no request will refer to it.
             self._tasks.spawn(self._drop_process(process_id), name="drop-process")
 
     async def _drop_process(self, process_id: str) -> None:
         log.warning("ending process %s, which belongs to no container", process_id)
         try:
-            await self._launcher.stop_process(process_id, 9, 0)
-            await self._launcher.forget(process_id)
-        except (LauncherError, LauncherGone) as error:
+            await self._shim.stop_process(process_id, 9, 0)
+            await self._shim.forget(process_id)
+        except (ShimError, ShimGone) as error:
             log.error("process %s is left: %s", process_id, error)

@@ -15,7 +15,7 @@ from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import SandboxRecord
-from podling.node.runtime.launcher import process_table
+from podling.node.runtime.shim import process_table
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.streaming_server import StreamingServer
 

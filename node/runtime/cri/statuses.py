@@ -1,6 +1,6 @@
 """From what is remembered to what CRI shows: states, exit codes, reasons. Pure.
 
-launcher knows               CRI state            reason
+shim knows               CRI state            reason
 nothing, never started       CONTAINER_CREATED
 nothing, though started      CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
 runs                         CONTAINER_RUNNING
@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import images
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.launcher.protocol import ProcessRecord
+from podling.node.runtime.shim.protocol import ProcessRecord
 
 LOST = 255
 """Exit code of a container whose real one is unknown (kubelet's convention)."""
@@ -69,7 +69,7 @@ def container_status(record: ContainerRecord, process: ProcessRecord | None) -> 
         status.exit_code = LOST
         status.started_at = status.finished_at = record.created_at
         status.reason = "ContainerStatusUnknown"
-        status.message = "the node's launcher does not remember this container"
+        status.message = "the node's shim does not remember this container"
     return status
 
 

@@ -3,7 +3,7 @@
 import os
 from dataclasses import dataclass
 
-from podling.node.runtime.launcher import process_table
+from podling.node.runtime.shim import process_table
 
 _TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")

@@ -24,13 +24,13 @@ from setproctitle import setproctitle
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.launcher import cluster_file, credentials
-from podling.launcher.cluster_file import LAUNCHER_SUFFIX, STORE_SUFFIX, Cluster
+from podling.launcher.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.launcher.forking import fork_server, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
-from podling.node.runtime.launcher import leftovers
-from podling.node.runtime.launcher.process_files import StateError
+from podling.node.runtime.shim import leftovers
+from podling.node.runtime.shim.process_files import StateError
 
 log = logging.getLogger(__name__)
 
@@ -84,9 +84,9 @@ class Processes:
         return program.run(self._layout, self._cluster(), name, listener)
 
     def ended(self, name: str) -> None:
-        """In the fork server: a launcher that died must not leave its pods behind."""
-        if name.endswith(LAUNCHER_SUFFIX):
-            state = self._layout.launcher_state(name.removesuffix(LAUNCHER_SUFFIX))
+        """In the fork server: a shim that died must not leave its pods behind."""
+        if name.endswith(SHIM_SUFFIX):
+            state = self._layout.shim_state(name.removesuffix(SHIM_SUFFIX))
             try:
                 leftovers.kill_leftovers(state)
             except StateError as error:
@@ -104,8 +104,8 @@ class Processes:
 def _program(cluster: Cluster, name: str) -> str:
     if name.endswith(STORE_SUFFIX):
         return "store_process"
-    if name.endswith(LAUNCHER_SUFFIX):
-        return "launcher_process"
+    if name.endswith(SHIM_SUFFIX):
+        return "shim_process"
     if any(replica.name == name for replica in cluster.replicas):
         return "server_process"
     cluster.node(name)

@@ -1,4 +1,4 @@
-"""The agent of one node: runtime, kubelet, service proxy and DNS; its launcher is apart."""
+"""The agent of one node: runtime, kubelet, service proxy and DNS; its shim is apart."""
 
 import os
 import socket
@@ -16,7 +16,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.launcher import tls
-from podling.launcher.cluster_file import Cluster, NodeEntry, launcher_of
+from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.launcher.images import ImageTable
@@ -93,7 +93,7 @@ def _runtime(layout: Layout, node: NodeEntry) -> RuntimeServer:
         RuntimeConfig(
             socket_path=layout.socket(f"{node.name}-cri"),
             state_dir=layout.data(node.name) / "runtime",
-            launcher_socket=layout.socket(launcher_of(node.name)),
+            shim_socket=layout.socket(shim_of(node.name)),
             image_store=layout.image_store,
             images=ImageTable(layout),
             environment={"PATH": _search_path()},

@@ -24,7 +24,7 @@ from podling.simulate.runtime import MemoryRuntime
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.certificates import Certificates
 from tests.node.kubelet.node_harness import Node, condition, phase_is, state_of
-from tests.node.runtime.launched import PATH, LauncherProcess
+from tests.node.runtime.launched import PATH, ShimProcess
 
 CIDR = "127.1.66.0/24"
 SERVER = """
@@ -50,14 +50,14 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
     """A ready node whose runtime is the real one."""
     with tempfile.TemporaryDirectory(prefix="kr-") as path:
         folder = Path(path)
-        launcher = LauncherProcess(folder)
-        assert launcher.start(), launcher.errors()
+        shim = ShimProcess(folder)
+        assert shim.start(), shim.errors()
         server = RuntimeServer(
             RuntimeConfig(
                 socket_path=folder / "cri.sock",
                 state_dir=folder / "runtime",
                 image_store=folder / "images",
-                launcher_socket=launcher.socket,
+                shim_socket=shim.socket,
                 environment={"PATH": PATH},
             ),
             LoopbackNetwork(),
@@ -75,7 +75,7 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
         finally:
             await made.stop_kubelet()
             await server.stop()
-            launcher.close()
+            shim.close()
 
 
 async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from podling.node.kubelet.cri.runtime_client import RuntimeClient
 from podling.node.runtime.cri.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from tests.contract.container_runtime import RuntimeContract
-from tests.node.runtime.launched import PATH, LauncherProcess
+from tests.node.runtime.launched import PATH, ShimProcess
 
 
 @dataclass(slots=True)
@@ -36,13 +36,13 @@ class TestRuntimeServer(RuntimeContract):
     async def running(self) -> AsyncIterator[RunningReal]:
         with tempfile.TemporaryDirectory(prefix="rc-") as path:
             folder = Path(path)
-            launcher = LauncherProcess(folder)
-            assert launcher.start(), launcher.errors()
+            shim = ShimProcess(folder)
+            assert shim.start(), shim.errors()
             config = RuntimeConfig(
                 socket_path=folder / "cri.sock",
                 state_dir=folder / "runtime",
                 image_store=folder / "images",
-                launcher_socket=launcher.socket,
+                shim_socket=shim.socket,
                 environment={"PATH": PATH},
             )
             server = RuntimeServer(
@@ -57,4 +57,4 @@ class TestRuntimeServer(RuntimeContract):
             yield RunningReal(client, folder / "logs", folder)
             await client.close()
             await server.stop()
-            launcher.close()
+            shim.close()

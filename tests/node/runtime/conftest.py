@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.runtime.launched import LauncherProcess, Watcher
+from tests.node.runtime.launched import ShimProcess, Watcher
 from tests.node.runtime.served import Node
 
 
@@ -18,24 +18,24 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.fixture
-def launcher(folder: Path) -> Iterator[LauncherProcess]:
-    launched = LauncherProcess(folder)
+def shim(folder: Path) -> Iterator[ShimProcess]:
+    launched = ShimProcess(folder)
     assert launched.start(), launched.errors()
     yield launched
     launched.close()
 
 
 @pytest.fixture
-async def watcher(launcher: LauncherProcess) -> AsyncIterator[Watcher]:
-    watching = Watcher(launcher.socket)
+async def watcher(shim: ShimProcess) -> AsyncIterator[Watcher]:
+    watching = Watcher(shim.socket)
     await watching.client.start(30)
     yield watching
     await watching.stop()
 
 
 @pytest.fixture
-async def node(folder: Path, launcher: LauncherProcess) -> AsyncIterator[Node]:
-    served = Node(folder, launcher)
+async def node(folder: Path, shim: ShimProcess) -> AsyncIterator[Node]:
+    served = Node(folder, shim)
     await served.start()
     yield served
     await served.stop()

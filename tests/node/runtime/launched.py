@@ -1,4 +1,4 @@
-"""A launcher in a process of its own, as a cluster runs it, and its client."""
+"""A shim in a process of its own, as a cluster runs it, and its client."""
 
 import os
 import random
@@ -8,10 +8,10 @@ import sys
 from pathlib import Path
 
 from podling.aiokit.tasks import TaskSet
-from podling.node.runtime.cri.launcher_client import LauncherClient
-from podling.node.runtime.launcher import process_table
-from podling.node.runtime.launcher.leftovers import kill_leftovers
-from podling.node.runtime.launcher.protocol import ProcessRecord, ProcessSpec
+from podling.node.runtime.cri.shim_client import ShimClient
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.leftovers import kill_leftovers
+from podling.node.runtime.shim.protocol import ProcessRecord, ProcessSpec
 from tests.waiting import until
 
 PATH = "/usr/local/bin:/usr/bin:/bin"
@@ -19,25 +19,25 @@ PATH = "/usr/local/bin:/usr/bin:/bin"
 MAIN = """
 import logging, os, sys
 from pathlib import Path
-from podling.node.runtime.launcher.launcher import HiddenFolder, LauncherLimits
-from podling.node.runtime.launcher.main import LauncherConfig, run_launcher
+from podling.node.runtime.shim.shim import HiddenFolder, ShimLimits
+from podling.node.runtime.shim.main import ShimConfig, run_shim
 logging.basicConfig()
-config = LauncherConfig(Path(sys.argv[1]), Path(sys.argv[2]), stop_grace=20.0,
+config = ShimConfig(Path(sys.argv[1]), Path(sys.argv[2]), stop_grace=20.0,
     hidden=HiddenFolder(sys.argv[5]) if sys.argv[5] else None,
     mount_namespaces=sys.argv[4] == "True",
-    limits=LauncherLimits(log_bytes=int(sys.argv[3]), exec_output_bytes=65536))
-sys.exit(run_launcher(config, lambda: os.write(1, b"ready")))
+    limits=ShimLimits(log_bytes=int(sys.argv[3]), exec_output_bytes=65536))
+sys.exit(run_shim(config, lambda: os.write(1, b"ready")))
 """
 
 
-class LauncherProcess:
-    """One launcher; `close` ends it and everything below it."""
+class ShimProcess:
+    """One shim; `close` ends it and everything below it."""
 
     def __init__(
         self, folder: Path, log_bytes: int = 1 << 20, mounts: bool = True, hidden: str = ""
     ) -> None:
         self.state_dir = folder / "state"
-        self.socket = folder / "launcher.sock"
+        self.socket = folder / "shim.sock"
         self._options = [str(log_bytes), str(mounts), hidden]
         self.process: subprocess.Popen[bytes] | None = None
 
@@ -80,7 +80,7 @@ class Watcher:
         self.known: dict[str, ProcessRecord] = {}
         self.snapshots = 0
         self.tasks = TaskSet("watcher")
-        self.client = LauncherClient(path, random.Random(1), self._snapshot, self._exited)
+        self.client = ShimClient(path, random.Random(1), self._snapshot, self._exited)
 
     async def stop(self) -> None:
         await self.tasks.close()

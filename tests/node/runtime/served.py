@@ -14,7 +14,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.cripb import api_pb2_grpc
 from podling.node.runtime.cri.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
-from tests.node.runtime.launched import PATH, LauncherProcess
+from tests.node.runtime.launched import PATH, ShimProcess
 from tests.waiting import until
 
 CIDR = "127.1.65.0/24"
@@ -22,11 +22,11 @@ CIDR = "127.1.65.0/24"
 
 
 class Node:
-    """A launcher, a CRI server in this process, and a channel to it."""
+    """A shim, a CRI server in this process, and a channel to it."""
 
-    def __init__(self, folder: Path, launcher: LauncherProcess) -> None:
+    def __init__(self, folder: Path, shim: ShimProcess) -> None:
         self.folder = folder
-        self.launcher = launcher
+        self.shim = shim
         self.events: list[cri.ContainerEventResponse] = []
         self.server: RuntimeServer | None = None
 
@@ -34,7 +34,7 @@ class Node:
         config = RuntimeConfig(
             socket_path=self.folder / "cri.sock",
             state_dir=self.folder / "runtime",
-            launcher_socket=self.launcher.socket,
+            shim_socket=self.shim.socket,
             image_store=self.folder / "images",
             **{"environment": {"PATH": PATH}, "images": {"shop/web": ["sleep", "60"]}, **values},
         )

@@ -36,8 +36,8 @@ def test_services_and_pods_share_no_address() -> None:
     assert CLUSTER.pod_network == "127.23.64.0/18"
 
 
-def test_stores_and_launchers_are_started_before_those_that_need_them() -> None:
-    names = ("replica-1-store", "replica-1", "node-1-launcher", "node-1")
+def test_stores_and_shims_are_started_before_those_that_need_them() -> None:
+    names = ("replica-1-store", "replica-1", "node-1-shim", "node-1")
     assert CLUSTER.process_names == names
 
 

@@ -8,7 +8,7 @@ import pytest
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import container_process
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.launcher.protocol import Bind, ProcessSpec
+from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
 FOLDER = PurePath("/state/s1")
 OWN = tuple(Bind(path, path) for path in ("/state/s1/tmp", "/state/s1/work"))

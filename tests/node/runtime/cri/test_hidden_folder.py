@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
-from tests.node.runtime.launched import LauncherProcess
+from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
 
 @pytest.fixture
 async def node(folder: Path) -> AsyncIterator[Node]:
-    """Its launcher hides the folder with all that the node has."""
-    launcher = LauncherProcess(folder, hidden=str(folder))
-    assert launcher.start(), launcher.errors()
-    served = Node(folder, launcher)
+    """Its shim hides the folder with all that the node has."""
+    shim = ShimProcess(folder, hidden=str(folder))
+    assert shim.start(), shim.errors()
+    served = Node(folder, shim)
     await served.start()
     status = await served.cri.Status(cri.StatusRequest(verbose=True))
     (folder / "ca.key").write_text("s3cret\n")
@@ -29,7 +29,7 @@ async def node(folder: Path) -> AsyncIterator[Node]:
         yield served
     finally:
         await served.stop()
-        launcher.close()
+        shim.close()
 
 
 async def run(node: Node, script: str, **values: object) -> str:

@@ -1,4 +1,4 @@
-"""The CRI server over a real gRPC socket, with a real launcher and real processes."""
+"""The CRI server over a real gRPC socket, with a real shim and real processes."""
 
 import asyncio
 import json
@@ -13,8 +13,8 @@ import grpc
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.launcher.process_files import StateError
-from tests.node.runtime.launched import LauncherProcess, alive
+from podling.node.runtime.shim.process_files import StateError
+from tests.node.runtime.launched import ShimProcess, alive
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
@@ -294,14 +294,12 @@ async def test_the_server_restarts_without_touching_a_container(node: Node) -> N
     await node.stop()
     fd = os.open(gate, os.O_RDWR)
     os.write(fd, b"go\n")
-    pid = json.loads(
-        next((node.launcher.state_dir / "processes").glob(f"{running}.json")).read_text()
-    )
+    pid = json.loads(next((node.shim.state_dir / "processes").glob(f"{running}.json")).read_text())
     assert alive(pid["process"]["pid"])
     await until(
         lambda: (
             '"exit_code": 7'
-            in (node.launcher.state_dir / "processes" / f"{meanwhile}.json").read_text()
+            in (node.shim.state_dir / "processes" / f"{meanwhile}.json").read_text()
         ),
         "the end without a server",
     )
@@ -318,11 +316,11 @@ async def test_the_server_restarts_without_touching_a_container(node: Node) -> N
     assert (await node.cri.PodSandboxStatus(request)).status.network.ip == "127.1.65.5"
 
 
-async def test_a_lost_launcher_is_said_and_its_containers_are_seen_to_have_ended(
+async def test_a_lost_shim_is_said_and_its_containers_are_seen_to_have_ended(
     node: Node,
 ) -> None:
     container = await node.run("sleep", "60")
-    node.launcher.end(signal.SIGKILL)
+    node.shim.end(signal.SIGKILL)
 
     async def ready() -> bool:
         status = await node.cri.Status(cri.StatusRequest())
@@ -331,11 +329,11 @@ async def test_a_lost_launcher_is_said_and_its_containers_are_seen_to_have_ended
     async with asyncio.timeout(15):
         while await ready():  # noqa: ASYNC110 - only asking tells
             await asyncio.sleep(0.01)
-    await refused(node.run("true", name="late"), grpc.StatusCode.UNAVAILABLE, "launcher")
-    assert node.launcher.start()
+    await refused(node.run("true", name="late"), grpc.StatusCode.UNAVAILABLE, "shim")
+    assert node.shim.start()
     ended = await node.ended(container)
     assert (ended.exit_code, ended.reason) == (137, "Error")
-    assert "launcher ended" in ended.message
+    assert "shim ended" in ended.message
     assert await ready()
 
 
@@ -345,14 +343,14 @@ async def test_processes_without_a_record_are_ended(node: Node) -> None:
     for path in (node.folder / "runtime" / "sandboxes").glob("*/sandbox.json"):
         path.unlink()
     await node.start()
-    processes = node.launcher.state_dir / "processes"
+    processes = node.shim.state_dir / "processes"
     await until(lambda: not list(processes.iterdir()), "the process to be ended and forgotten")
 
 
 @pytest.mark.parametrize("name", ["sandbox.json", "container-*.json"])
 async def test_a_damaged_record_is_named(node: Node, name: str) -> None:
     container = await node.run("sleep", "60")
-    pid = json.loads((node.launcher.state_dir / "processes" / f"{container}.json").read_text())
+    pid = json.loads((node.shim.state_dir / "processes" / f"{container}.json").read_text())
     await node.stop()
     path = next((node.folder / "runtime" / "sandboxes").glob(f"*/{name}"))
     path.write_text(path.read_text()[:-20])
@@ -383,7 +381,7 @@ async def test_containers_run_as_the_user_that_is_asked_for(node: Node) -> None:
     assert node.log() == "12345\n0\nhere\n"
     sleeper = await node.run("sleep", "60", name="sleeper", linux=linux)
     pid = await process_id(node, sleeper)
-    node.launcher.end(signal.SIGKILL)
+    node.shim.end(signal.SIGKILL)
     await until(lambda: not alive(pid), "the end of another user's process")
 
 
@@ -396,10 +394,8 @@ async def test_a_socket_left_by_a_killed_server_is_no_hindrance(node: Node) -> N
     await node.sandbox()
 
 
-async def test_the_launcher_stops_with_its_containers(
-    node: Node, launcher: LauncherProcess
-) -> None:
+async def test_the_shim_stops_with_its_containers(node: Node, shim: ShimProcess) -> None:
     container = await node.run("sleep", "60")
-    assert launcher.end(signal.SIGTERM) == 0
-    assert launcher.start()
+    assert shim.end(signal.SIGTERM) == 0
+    assert shim.start()
     assert (await node.ended(container)).exit_code == 143

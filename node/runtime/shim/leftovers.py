@@ -1,9 +1,9 @@
-"""Ending what a dead launcher left behind.
+"""Ending what a dead shim left behind.
 
-A container's first process dies with its launcher (PR_SET_PDEATHSIG); its children need not. They
+A container's first process dies with its shim (PR_SET_PDEATHSIG); its children need not. They
 are found again by three signs, each safe against a process id that has been used again:
 
-* the environment marker that every process below a launcher is started with;
+* the environment marker that every process below a shim is started with;
 * the session of a first process that still lives and has the recorded start time;
 * the session of a first process that is gone, if it began after that process did and the machine
   has not made enough processes since to use an id twice.
@@ -13,10 +13,10 @@ import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from podling.node.runtime.launcher import process_table
-from podling.node.runtime.launcher.process_files import MARKER, LauncherIdentity, ProcessFiles
-from podling.node.runtime.launcher.process_table import Stat
-from podling.node.runtime.launcher.protocol import ProcessRecord
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, ShimIdentity
+from podling.node.runtime.shim.process_table import Stat
+from podling.node.runtime.shim.protocol import ProcessRecord
 
 ROUNDS = 20
 """A process may fork while its siblings are being killed; a fork storm is given up on then."""
@@ -26,9 +26,9 @@ END_TIMEOUT = 2.0
 
 
 def kill_leftovers(state_dir: Path) -> int:
-    """SIGKILL every process that the launcher of `state_dir` left; return how many.
+    """SIGKILL every process that the shim of `state_dir` left; return how many.
 
-    Blocks until they have ended, so that their ports are free. Call it when the launcher is dead:
+    Blocks until they have ended, so that their ports are free. Call it when the shim is dead:
     below a living one it ends all containers. A folder without state has no leftovers. Raises
     StateError if the state is damaged, and then kills nothing.
     """
@@ -47,8 +47,8 @@ def kill_leftovers(state_dir: Path) -> int:
     return killed
 
 
-def find(identity: LauncherIdentity, records: Iterable[ProcessRecord]) -> Iterator[Stat]:
-    """The living processes that belong to `records` or bear the launcher's marker."""
+def find(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> Iterator[Stat]:
+    """The living processes that belong to `records` or bear the shim's marker."""
     boot_id = process_table.boot_id()
     if identity.boot_id != boot_id:
         return
@@ -71,12 +71,12 @@ def find(identity: LauncherIdentity, records: Iterable[ProcessRecord]) -> Iterat
             yield entry
 
 
-def _is_marked(pid: int, identity: LauncherIdentity) -> bool:
+def _is_marked(pid: int, identity: ShimIdentity) -> bool:
     marker = process_table.environment_value(pid, MARKER)
     return marker.startswith(identity.marker + "/")
 
 
-def _ids_never_used_twice(identity: LauncherIdentity) -> bool:
+def _ids_never_used_twice(identity: ShimIdentity) -> bool:
     forks = process_table.forks_since_boot()
     if identity.forks < 0 or forks < 0:
         return False

@@ -1,10 +1,10 @@
-"""What the CRI server and the launcher say to each other over a Unix socket. Pure.
+"""What the CRI server and the shim say to each other over a Unix socket. Pure.
 
-A frame is four bytes of length (big-endian) and a JSON object. The launcher sends first:
+A frame is four bytes of length (big-endian) and a JSON object. The shim sends first:
 
-    <- {"launcher": 1, "capabilities": {...}}
+    <- {"shim": 1, "capabilities": {...}}
     -> {"call": 1, "do": "watch"}
-    <- {"call": 1, "result": {"processes": [...]}}       every process the launcher remembers
+    <- {"call": 1, "result": {"processes": [...]}}       every process the shim remembers
     -> {"call": 2, "do": "start", "id": "c1", "spec": {"argv": ["sleep", "9"], ...}}
     <- {"call": 2, "result": {"process": {"id": "c1", "pid": 4711, ...}}}
     <- {"exited": {"id": "c1", "exit_code": 0, ...}}      to every connection that watches
@@ -39,8 +39,8 @@ class ProtocolError(Exception):
     """The other side sent what this version does not understand."""
 
 
-class LauncherError(Exception):
-    """The launcher refuses or failed a call; the text is for people."""
+class ShimError(Exception):
+    """The shim refuses or failed a call; the text is for people."""
 
     def __init__(self, code: ErrorCode, message: str) -> None:
         super().__init__(message)
@@ -84,7 +84,7 @@ class ProcessSpec:
     root: ImageRoot | None = None
     """None: it sees the node's files."""
     user: int | None = None
-    """User id to run as; None: the launcher's own."""
+    """User id to run as; None: the shim's own."""
     group: int | None = None
     groups: tuple[int, ...] = ()
     no_new_privileges: bool = False
@@ -124,7 +124,7 @@ class ExecResult:
 
 @dataclass(slots=True)
 class ProcessRecord:
-    """One process as the launcher remembers it, on disk and on the wire. Times: ns since epoch."""
+    """One process as the shim remembers it, on disk and on the wire. Times: ns since epoch."""
 
     id: str
     pid: int

@@ -9,10 +9,10 @@ A slow client slows the container down, as with every container engine, and lose
 import asyncio
 import os
 
-from podling.node.runtime.launcher.outlet import Outlet
-from podling.node.runtime.launcher.output import Pump
-from podling.node.runtime.launcher.standard_streams import Descriptors
-from podling.node.runtime.launcher.supervised import Supervised
+from podling.node.runtime.shim.outlet import Outlet
+from podling.node.runtime.shim.output import Pump
+from podling.node.runtime.shim.standard_streams import Descriptors
+from podling.node.runtime.shim.supervised import Supervised
 
 
 class _Typing:

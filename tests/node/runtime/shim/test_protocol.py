@@ -1,11 +1,11 @@
-"""Frames and records on the launcher's socket."""
+"""Frames and records on the shim's socket."""
 
 from dataclasses import asdict
 
 import pytest
 
-from podling.node.runtime.launcher import protocol
-from podling.node.runtime.launcher.protocol import Bind, ExecSpec, ProcessRecord, ProcessSpec
+from podling.node.runtime.shim import protocol
+from podling.node.runtime.shim.protocol import Bind, ExecSpec, ProcessRecord, ProcessSpec
 
 RECORD = ProcessRecord("c1", 7, 99, "boot", 5, exit_code=3, ran=True)
 

@@ -1,17 +1,17 @@
-"""One process that the launcher watches: a container's first process, or a command beside it."""
+"""One process that the shim watches: a container's first process, or a command beside it."""
 
 import asyncio
 import os
 from dataclasses import dataclass, field
 
-from podling.node.runtime.launcher.outlet import Outlet
-from podling.node.runtime.launcher.output import LogFile, Pump
-from podling.node.runtime.launcher.protocol import ProcessSpec
+from podling.node.runtime.shim.outlet import Outlet
+from podling.node.runtime.shim.output import LogFile, Pump
+from podling.node.runtime.shim.protocol import ProcessSpec
 
 
 @dataclass(slots=True)
 class Supervised:
-    """A process of the launcher's own making, from fork until nothing of it is left."""
+    """A process of the shim's own making, from fork until nothing of it is left."""
 
     pid: int
     owner: str

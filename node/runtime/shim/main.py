@@ -1,4 +1,4 @@
-"""The launcher as a process: the one call that its starter makes, and its end.
+"""The shim as a process: the one call that its starter makes, and its end.
 
 SIGTERM and SIGINT stop every container, with a grace; SIGKILL kills them, too (the kernel
 does it), and `leftovers.kill_leftovers` kills what had left its parent by then.
@@ -16,36 +16,36 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource, random_uuid
-from podling.node.runtime.launcher import capabilities, leftovers, linux, process_table
-from podling.node.runtime.launcher.launcher import HiddenFolder, Launcher, LauncherLimits
-from podling.node.runtime.launcher.process_files import LauncherIdentity, ProcessFiles, StateError
-from podling.node.runtime.launcher.protocol import ProcessRecord
-from podling.node.runtime.launcher.server import LauncherServer
+from podling.node.runtime.shim import capabilities, leftovers, linux, process_table
+from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, StateError
+from podling.node.runtime.shim.protocol import ProcessRecord
+from podling.node.runtime.shim.server import ShimServer
+from podling.node.runtime.shim.shim import HiddenFolder, Shim, ShimLimits
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class LauncherConfig:
-    """One node's launcher."""
+class ShimConfig:
+    """One node's shim."""
 
     state_dir: Path
-    """Its memory; made if missing, used by one launcher at a time."""
+    """Its memory; made if missing, used by one shim at a time."""
     socket_path: Path
     """Where the CRI server finds it; at most 107 bytes, in a folder that exists."""
     stop_grace: float = 5.0
-    """Seconds between SIGTERM and SIGKILL for each container when the launcher is stopped."""
+    """Seconds between SIGTERM and SIGKILL for each container when the shim is stopped."""
     mount_namespaces: bool = True
     """Whether to give pods mounts of their own, where that is found to work."""
     hidden: HiddenFolder | None = None
     """What containers do not see, where the machine lets mounts be made."""
-    limits: LauncherLimits = field(default_factory=LauncherLimits)
+    limits: ShimLimits = field(default_factory=ShimLimits)
     wall_clock: WallClock = system_wall_clock
     ids: IdSource = random_uuid
 
 
-def run_launcher(config: LauncherConfig, on_ready: Callable[[], None] = lambda: None) -> int:
-    """Run a launcher in this process, which must be single-threaded, until it is stopped.
+def run_shim(config: ShimConfig, on_ready: Callable[[], None] = lambda: None) -> int:
+    """Run a shim in this process, which must be single-threaded, until it is stopped.
 
     `on_ready` is called once when the socket serves. Returns the exit code: 0, or 1 with the reason
     in the log.
@@ -54,11 +54,11 @@ def run_launcher(config: LauncherConfig, on_ready: Callable[[], None] = lambda: 
         with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
             return runner.run(_run(config, on_ready))
     except (OSError, StateError) as error:
-        log.error("the launcher cannot run: %s", error)
+        log.error("the shim cannot run: %s", error)
         return 1
 
 
-async def _run(config: LauncherConfig, on_ready: Callable[[], None]) -> int:
+async def _run(config: ShimConfig, on_ready: Callable[[], None]) -> int:
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
@@ -70,7 +70,7 @@ async def _run(config: LauncherConfig, on_ready: Callable[[], None]) -> int:
         remembered = files.load()
         killed = leftovers.kill_leftovers(config.state_dir)
         if killed:
-            log.warning("killed %d processes that an earlier launcher left", killed)
+            log.warning("killed %d processes that an earlier shim left", killed)
         linux.adopt_orphans()
         await _serve(config, files, remembered, stop, on_ready)
     finally:
@@ -79,35 +79,33 @@ async def _run(config: LauncherConfig, on_ready: Callable[[], None]) -> int:
 
 
 async def _serve(
-    config: LauncherConfig,
+    config: ShimConfig,
     files: ProcessFiles,
     remembered: list[ProcessRecord],
     stop: asyncio.Event,
     on_ready: Callable[[], None],
 ) -> None:
-    identity = LauncherIdentity(
-        config.ids(), process_table.boot_id(), process_table.forks_since_boot()
-    )
+    identity = ShimIdentity(config.ids(), process_table.boot_id(), process_table.forks_since_boot())
     found = capabilities.probe() if config.mount_namespaces else capabilities.SWITCHED_OFF
-    server = LauncherServer(config.socket_path, found.to_json())
-    launcher = Launcher(
+    server = ShimServer(config.socket_path, found.to_json())
+    shim = Shim(
         config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,
         server.tell_ended, config.hidden,
     )  # fmt: skip
-    launcher.open(remembered)
+    shim.open(remembered)
     files.save_identity(identity)
     try:
-        await server.start(launcher)
-        log.info("launcher serves %s, mounts: %s", config.socket_path, found.mount_namespace)
+        await server.start(shim)
+        log.info("shim serves %s, mounts: %s", config.socket_path, found.mount_namespace)
         on_ready()
         await stop.wait()
     finally:
-        await launcher.close(config.stop_grace)
+        await shim.close(config.stop_grace)
         await server.stop()
 
 
 def _lock(state_dir: Path) -> int:
-    """Make this the only launcher of `state_dir`; the lock goes when the descriptor closes."""
+    """Make this the only shim of `state_dir`; the lock goes when the descriptor closes."""
     fd = os.open(state_dir / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -115,7 +113,5 @@ def _lock(state_dir: Path) -> int:
         os.close(fd)
         if error.errno not in (errno.EAGAIN, errno.EACCES):
             raise
-        raise StateError(
-            f"{state_dir} is in use by another launcher: stop that one first"
-        ) from None
+        raise StateError(f"{state_dir} is in use by another shim: stop that one first") from None
     return fd

@@ -1,4 +1,4 @@
-"""The launcher's socket: frames in, `Launcher` calls, frames out."""
+"""The shim's socket: frames in, `Shim` calls, frames out."""
 
 import asyncio
 import base64
@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit.tasks import TaskSet
-from podling.node.runtime.launcher import protocol
-from podling.node.runtime.launcher.launcher import Launcher
-from podling.node.runtime.launcher.protocol import LauncherError, ProcessRecord, ProtocolError
-from podling.node.runtime.launcher.standard_streams import Descriptors
+from podling.node.runtime.shim import protocol
+from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, ShimError
+from podling.node.runtime.shim.shim import Shim
+from podling.node.runtime.shim.standard_streams import Descriptors
 
 log = logging.getLogger(__name__)
 
@@ -30,21 +30,21 @@ PAUSE = 0.1
 """Seconds until it is tried again when no connection can be accepted, for want of files mostly."""
 
 
-class LauncherServer:
-    """Serves one launcher on a Unix socket that only this user may open."""
+class ShimServer:
+    """Serves one shim on a Unix socket that only this user may open."""
 
     def __init__(self, path: Path, capabilities: Mapping[str, str]) -> None:
         self._path = path
         self._capabilities = dict(capabilities)
-        self._tasks = TaskSet("launcher")
+        self._tasks = TaskSet("shim")
         self._connections: set[_Connection] = set()
         self._listener: socket.socket | None = None
 
-    async def start(self, launcher: Launcher) -> None:
+    async def start(self, shim: Shim) -> None:
         """Raises OSError if the socket cannot be bound."""
         if len(os.fsencode(self._path)) > SOCKET_PATH_LIMIT:
             raise OSError(f"socket path {self._path} is longer than {SOCKET_PATH_LIMIT} bytes")
-        self._launcher = launcher
+        self._shim = shim
         self._path.unlink(missing_ok=True)
         listener = self._listener = socket.socket(socket.AF_UNIX)
         listener.setblocking(False)
@@ -81,12 +81,12 @@ class LauncherServer:
 
     async def _serve(self, accepted: socket.socket) -> None:
         connection: _Connection | None = None
-        hello = {"launcher": protocol.VERSION, "capabilities": self._capabilities}
+        hello = {"shim": protocol.VERSION, "capabilities": self._capabilities}
         try:
             await asyncio.get_running_loop().sock_sendall(accepted, protocol.encode(hello))
             first, streams = await _first_byte(accepted)
             reader, writer = await _open(accepted, first)
-            connection = _Connection(self._launcher, writer, self._tasks, streams)
+            connection = _Connection(self._shim, writer, self._tasks, streams)
             self._connections.add(connection)
             while True:
                 header = await reader.readexactly(protocol.HEADER_SIZE)
@@ -134,13 +134,13 @@ class _Connection:
 
     def __init__(
         self,
-        launcher: Launcher,
+        shim: Shim,
         writer: asyncio.StreamWriter,
         tasks: TaskSet,
         streams: Descriptors,
     ) -> None:
         """`streams` came with it, and are closed with it."""
-        self._launcher = launcher
+        self._shim = shim
         self._streams = streams
         self.writer = writer
         self._tasks = tasks
@@ -190,7 +190,7 @@ class _Connection:
     ) -> None:
         try:
             self.send({"call": number, "result": await call(message)})
-        except LauncherError as error:
+        except ShimError as error:
             self._refuse(number, error.code, str(error))
         except (ProtocolError, KeyError, TypeError, ValueError) as error:
             self._refuse(number, "invalid", f"{type(error).__name__}: {error}")
@@ -203,14 +203,14 @@ class _Connection:
 
     async def _watch(self, message: dict[str, Any]) -> dict[str, Any]:
         self.watches = True
-        return {"processes": [record.to_json() for record in self._launcher.records()]}
+        return {"processes": [record.to_json() for record in self._shim.records()]}
 
     async def _start(self, message: dict[str, Any]) -> dict[str, Any]:
         spec = protocol.spec_from_json(message["spec"])
-        return {"process": (await self._launcher.start(message["id"], spec)).to_json()}
+        return {"process": (await self._shim.start(message["id"], spec)).to_json()}
 
     async def _stop(self, message: dict[str, Any]) -> dict[str, Any]:
-        record = await self._launcher.stop(
+        record = await self._shim.stop(
             message["id"], int(message["signal"]), float(message["grace"])
         )
         return {"process": record.to_json()}
@@ -218,7 +218,7 @@ class _Connection:
     async def _exec(self, message: dict[str, Any]) -> dict[str, Any]:
         spec = protocol.exec_from_json(message["spec"])
         streams = self._streams if self._streams.numbers else None
-        result = await self._launcher.exec(message["id"], spec, streams)
+        result = await self._shim.exec(message["id"], spec, streams)
         return {
             "exit_code": result.exit_code,
             "stdout": base64.b64encode(result.stdout).decode(),
@@ -228,19 +228,19 @@ class _Connection:
 
     async def _attach(self, message: dict[str, Any]) -> dict[str, Any]:
         types = bool(message["types"])
-        await self._launcher.attach(message["id"], self._streams, types=types)
+        await self._shim.attach(message["id"], self._streams, types=types)
         return {}
 
     async def _resize(self, message: dict[str, Any]) -> dict[str, Any]:
-        self._launcher.resize(message["id"], int(message["width"]), int(message["height"]))
+        self._shim.resize(message["id"], int(message["width"]), int(message["height"]))
         return {}
 
     async def _forget(self, message: dict[str, Any]) -> dict[str, Any]:
-        self._launcher.forget(message["id"])
+        self._shim.forget(message["id"])
         return {}
 
     async def _reopen_log(self, message: dict[str, Any]) -> dict[str, Any]:
-        self._launcher.reopen_log(message["id"])
+        self._shim.reopen_log(message["id"])
         return {}
 
     async def _cancel(self, message: dict[str, Any]) -> dict[str, Any]:

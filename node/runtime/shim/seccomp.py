@@ -1,6 +1,6 @@
 """System calls of a process that wait until another one has looked at them (seccomp_unotify(2)).
 
-The child calls `watch`, the launcher `receive` and then `proceed` or `answer`. Numbers:
+The child calls `watch`, the shim `receive` and then `proceed` or `answer`. Numbers:
 linux/seccomp.h, linux/audit.h, asm/unistd.h.
 """
 
@@ -12,7 +12,7 @@ import struct
 from dataclasses import dataclass
 from typing import Final
 
-from podling.node.runtime.launcher import linux
+from podling.node.runtime.shim import linux
 
 _SET_MODE_FILTER = 1
 _NEW_LISTENER, _WAIT_KILLABLE = 1 << 3, 1 << 5

@@ -1,4 +1,4 @@
-"""The launcher on real processes: ends, signals, grandchildren, logs, commands beside, death."""
+"""The shim on real processes: ends, signals, grandchildren, logs, commands beside, death."""
 
 import contextlib
 import json
@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from podling.node.runtime.launcher.protocol import Bind, ExecSpec, LauncherError
+from podling.node.runtime.shim.protocol import Bind, ExecSpec, ShimError
 from tests.node.runtime.launched import (
     PATH,
-    LauncherProcess,
+    ShimProcess,
     Watcher,
     alive,
     marked,
@@ -50,7 +50,7 @@ async def test_an_end_gives_the_exit_code(
 async def test_a_command_that_cannot_run_says_why(
     watcher: Watcher, command: str, code: int, text: str
 ) -> None:
-    with pytest.raises(LauncherError, match="exec") as caught:
+    with pytest.raises(ShimError, match="exec") as caught:
         await watcher.client.start_process("c1", spec(command))
     assert (caught.value.code, str(caught.value)) == ("start_failed", text)
     record = await watcher.ended("c1")
@@ -58,7 +58,7 @@ async def test_a_command_that_cannot_run_says_why(
 
 
 async def test_a_missing_working_folder_is_a_failed_start(watcher: Watcher) -> None:
-    with pytest.raises(LauncherError, match="No such file or directory: /no/folder"):
+    with pytest.raises(ShimError, match="No such file or directory: /no/folder"):
         await watcher.client.start_process("c1", spec("true", cwd="/no/folder"))
     assert (await watcher.ended("c1")).exit_code == 128
 
@@ -162,7 +162,7 @@ def rotated_log(folder: Path) -> str:
 
 
 async def test_a_big_log_is_rotated_and_loses_nothing(folder: Path) -> None:
-    launched = LauncherProcess(folder, log_bytes=40_000)
+    launched = ShimProcess(folder, log_bytes=40_000)
     assert launched.start()
     watching = Watcher(launched.socket)
     try:
@@ -252,26 +252,24 @@ async def test_a_chatty_command_is_cut_at_the_limit(watcher: Watcher) -> None:
 
 async def test_calls_that_make_no_sense_are_refused(watcher: Watcher) -> None:
     await watcher.client.start_process("c1", spec("sleep", "60"))
-    with pytest.raises(LauncherError, match="exists already"):
+    with pytest.raises(ShimError, match="exists already"):
         await watcher.client.start_process("c1", spec("true"))
-    with pytest.raises(LauncherError, match="still runs"):
+    with pytest.raises(ShimError, match="still runs"):
         await watcher.client.forget("c1")
-    with pytest.raises(LauncherError, match="no process"):
+    with pytest.raises(ShimError, match="no process"):
         await watcher.client.stop_process("c2", signal.SIGTERM, 1)
-    with pytest.raises(LauncherError, match="id and a command"):
+    with pytest.raises(ShimError, match="id and a command"):
         await watcher.client.start_process("../c3", spec("true"))
     await watcher.client.stop_process("c1", signal.SIGTERM, 1)
     await watcher.client.forget("c1")
-    with pytest.raises(LauncherError, match="no process"):
+    with pytest.raises(ShimError, match="no process"):
         await watcher.client.exec("c1", ExecSpec(("true",), BESIDE, "/"))
 
 
-async def test_a_second_client_finds_everything(
-    launcher: LauncherProcess, watcher: Watcher
-) -> None:
+async def test_a_second_client_finds_everything(shim: ShimProcess, watcher: Watcher) -> None:
     await watcher.run("gone", "sh", "-c", "exit 5")
     await watcher.client.start_process("here", spec("sleep", "60"))
-    other = Watcher(launcher.socket)
+    other = Watcher(shim.socket)
     await other.client.start(30)
     assert other.known["gone"].exit_code == 5
     assert other.known["here"].finished_at == 0
@@ -280,68 +278,68 @@ async def test_a_second_client_finds_everything(
     await other.client.stop()
 
 
-async def test_a_killed_launcher_takes_its_containers_along(
-    launcher: LauncherProcess, watcher: Watcher, folder: Path
+async def test_a_killed_shim_takes_its_containers_along(
+    shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
     started = await watcher.client.start_process("c1", spec("sleep", "60"))
     script = f"setsid sh -c 'echo $$ > {folder}/pid; exec sleep 61' & wait"
     await watcher.client.start_process("c2", spec("sh", "-c", script))
     await until(lambda: read_pid(folder / "pid"), "the daemon")
     daemon = read_pid(folder / "pid")
-    launcher.end(signal.SIGKILL)
+    shim.end(signal.SIGKILL)
     await until(lambda: not alive(started.pid), "the end of the container")
     assert alive(daemon)
-    launcher.close()
+    shim.close()
     assert not alive(daemon)
 
 
-async def test_a_new_launcher_remembers_what_ended_and_what_was_lost(
-    launcher: LauncherProcess, watcher: Watcher, folder: Path
+async def test_a_new_shim_remembers_what_ended_and_what_was_lost(
+    shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
     await watcher.run("ended", "sh", "-c", "exit 5")
     script = f"env -i {PATH.split(':')[2]}/sleep 61.1 & echo $! > {folder}/pid; wait"
     await watcher.client.start_process("lost", spec("sh", "-c", script))
     await until(lambda: read_pid(folder / "pid"), "the child")
-    launcher.end(signal.SIGKILL)
-    assert launcher.start()
+    shim.end(signal.SIGKILL)
+    assert shim.start()
     assert not alive(read_pid(folder / "pid"))
     await until(lambda: watcher.snapshots == 2, "the client to connect again")
     assert watcher.known["ended"].exit_code == 5
     lost = watcher.known["lost"]
     assert (lost.exit_code, lost.message) == (
-        137, "the node's launcher ended while this container was running",
+        137, "the node's shim ended while this container was running",
     )  # fmt: skip
     assert (await watcher.run("new", "true")).exit_code == 0
 
 
 async def test_a_recycled_process_id_is_never_hit(
-    launcher: LauncherProcess, watcher: Watcher, folder: Path
+    shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
     await watcher.client.start_process("c1", spec("sleep", "60"))
-    launcher.end(signal.SIGKILL)
-    path = launcher.state_dir / "processes" / "c1.json"
+    shim.end(signal.SIGKILL)
+    path = shim.state_dir / "processes" / "c1.json"
     values = json.loads(path.read_text())
     # As if the container's id had gone to this test's own process (and to its session).
     values["process"]["pid"] = os.getsid(0)
     path.write_text(json.dumps(values))
-    launcher.close()
+    shim.close()
     assert alive(os.getpid())
 
 
-async def test_a_stopped_launcher_lets_its_containers_finish(
-    launcher: LauncherProcess, watcher: Watcher, folder: Path
+async def test_a_stopped_shim_lets_its_containers_finish(
+    shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
     trap = f"trap 'echo bye > {folder}/bye; exit 0' TERM"
     await start_with_trap(watcher, folder, trap, FOREVER)
-    assert launcher.end(signal.SIGTERM) == 0
+    assert shim.end(signal.SIGTERM) == 0
     assert (folder / "bye").read_text() == "bye\n"
-    record = json.loads((launcher.state_dir / "processes" / "c1.json").read_text())["process"]
+    record = json.loads((shim.state_dir / "processes" / "c1.json").read_text())["process"]
     assert (record["exit_code"], record["message"]) == (0, "")
 
 
 @pytest.mark.parametrize("content", ["", "{", '{"version": 1}', '{"version": 9}', "[]"])
 async def test_a_damaged_state_file_is_named(folder: Path, content: str) -> None:
-    launched = LauncherProcess(folder)
+    launched = ShimProcess(folder)
     (launched.state_dir / "processes").mkdir(parents=True)
     path = launched.state_dir / "processes" / "c1.json"
     path.write_text(content)
@@ -352,22 +350,20 @@ async def test_a_damaged_state_file_is_named(folder: Path, content: str) -> None
     assert "Traceback" not in text
 
 
-async def test_a_second_launcher_on_the_same_state_is_refused(
-    launcher: LauncherProcess, watcher: Watcher, folder: Path
+async def test_a_second_shim_on_the_same_state_is_refused(
+    shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
     record = await watcher.client.start_process("c1", spec("sleep", "60"))
-    second = LauncherProcess(folder)
+    second = ShimProcess(folder)
     second.socket = folder / "second.sock"
     assert not second.start()
-    assert "in use by another launcher" in second.errors()
+    assert "in use by another shim" in second.errors()
     assert alive(record.pid)
 
 
-async def test_its_files_are_for_this_user_only(
-    launcher: LauncherProcess, watcher: Watcher
-) -> None:
+async def test_its_files_are_for_this_user_only(shim: ShimProcess, watcher: Watcher) -> None:
     await watcher.run("c1", "true")
-    for path in (launcher.socket, *launcher.state_dir.rglob("*.json")):
+    for path in (shim.socket, *shim.state_dir.rglob("*.json")):
         assert path.stat().st_mode & 0o077 == 0, path
 
 
@@ -433,7 +429,7 @@ async def test_commands_beside_see_the_mounts_too(watcher: Watcher, folder: Path
 async def test_a_mount_of_nothing_is_a_failed_start(watcher: Watcher, folder: Path) -> None:
     if watcher.client.capabilities["mount_namespace"] == "none":
         pytest.skip(watcher.client.capabilities["mount_namespace_reason"])
-    with pytest.raises(LauncherError, match=r"/no/such/volume .*does not exist"):
+    with pytest.raises(ShimError, match=r"/no/such/volume .*does not exist"):
         await watcher.client.start_process(
             "c1",
             spec("true", binds=(Bind("/no/such/volume", "/data"),), scratch=str(folder / "s")),
@@ -442,7 +438,7 @@ async def test_a_mount_of_nothing_is_a_failed_start(watcher: Watcher, folder: Pa
 
 
 async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder: Path) -> None:
-    launched = LauncherProcess(folder, mounts=False)
+    launched = ShimProcess(folder, mounts=False)
     assert launched.start()
     watching = Watcher(launched.socket)
     try:
@@ -450,7 +446,7 @@ async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder
         assert watching.client.capabilities["mount_namespace"] == "none"
         same = Bind(str(folder), str(folder))
         assert (await watching.run("c1", "true", binds=(same,))).exit_code == 0
-        with pytest.raises(LauncherError, match=f"cannot mount {folder} at /data: this node may"):
+        with pytest.raises(ShimError, match=f"cannot mount {folder} at /data: this node may"):
             await watching.client.start_process(
                 "c2", spec("true", binds=(Bind(str(folder), "/data"),))
             )
@@ -460,7 +456,7 @@ async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder
 
 
 async def test_many_at_once_all_end_with_everything_they_left(
-    launcher: LauncherProcess, watcher: Watcher, folder: Path
+    shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
     script = f"(setsid sleep 61.7{OWN} &); sleep 61.7{OWN} & echo hi; exit 3"
     ids = [f"c{number}" for number in range(60)]
@@ -474,6 +470,6 @@ async def test_many_at_once_all_end_with_everything_they_left(
     assert {(await watcher.ended(process_id)).exit_code for process_id in ids} == {3}
     assert not marked(f"sleep\x0061.7{OWN}")
     assert {(folder / f"{process_id}.log").read_text()[-5:] for process_id in ids} == {"F hi\n"}
-    assert launcher.process is not None
-    open_files = f"/proc/{launcher.process.pid}/fd"
-    await until(lambda: len(os.listdir(open_files)) < 20, "the launcher to close its files")
+    assert shim.process is not None
+    open_files = f"/proc/{shim.process.pid}/fd"
+    await until(lambda: len(os.listdir(open_files)) < 20, "the shim to close its files")

@@ -14,9 +14,9 @@ import os
 from collections.abc import Sequence
 from typing import Final
 
-from podling.node.runtime.launcher import linux, mount_namespace
-from podling.node.runtime.launcher.mount_namespace import Way
-from podling.node.runtime.launcher.protocol import Bind, ImageRoot
+from podling.node.runtime.shim import linux, mount_namespace
+from podling.node.runtime.shim.mount_namespace import Way
+from podling.node.runtime.shim.protocol import Bind, ImageRoot
 
 DEVICES: Final = ("full", "null", "random", "tty", "urandom", "zero")
 LINKS: Final = {

@@ -1,6 +1,6 @@
 """Gives the sockets of a container the addresses that `pod_addresses` says.
 
-The launcher is told of each `bind` and `connect` by the kernel. It binds a duplicate of the
+The shim is told of each `bind` and `connect` by the kernel. It binds a duplicate of the
 container's socket, which is the same socket, or changes the address that the call is about to use.
 A call that it cannot help goes on as the program made it.
 """
@@ -15,9 +15,9 @@ import socket
 from collections.abc import Iterator
 from ipaddress import IPv4Address
 
-from podling.node.runtime.launcher import linux, pod_addresses, process_table, seccomp
-from podling.node.runtime.launcher.pod_addresses import Address
-from podling.node.runtime.launcher.seccomp import Call
+from podling.node.runtime.shim import linux, pod_addresses, process_table, seccomp
+from podling.node.runtime.shim.pod_addresses import Address
+from podling.node.runtime.shim.seccomp import Call
 
 log = logging.getLogger(__name__)
 

@@ -4,8 +4,8 @@ import posixpath
 
 import pytest
 
-from podling.node.runtime.launcher import mount_plan
-from podling.node.runtime.launcher.mount_plan import (
+from podling.node.runtime.shim import mount_plan
+from podling.node.runtime.shim.mount_plan import (
     Kind,
     MountError,
     MountPlan,
@@ -13,7 +13,7 @@ from podling.node.runtime.launcher.mount_plan import (
     Overlay,
     Step,
 )
-from podling.node.runtime.launcher.protocol import Bind
+from podling.node.runtime.shim.protocol import Bind
 
 FOLDERS = {"/", "/etc", "/etc/ssl", "/run", "/srv", "/srv/a", "/srv/b", "/var"}
 FILES = {"/etc/hosts", "/srv/file"}

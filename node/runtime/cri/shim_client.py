@@ -1,4 +1,4 @@
-"""The CRI server's end of the launcher's socket: calls, ends of processes, and reconnection."""
+"""The CRI server's end of the shim's socket: calls, ends of processes, and reconnection."""
 
 import asyncio
 import base64
@@ -13,27 +13,27 @@ from typing import Any
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
-from podling.node.runtime.launcher import protocol
-from podling.node.runtime.launcher.protocol import (
+from podling.node.runtime.shim import protocol
+from podling.node.runtime.shim.protocol import (
     ExecResult,
     ExecSpec,
-    LauncherError,
     ProcessRecord,
     ProcessSpec,
     ProtocolError,
+    ShimError,
 )
 
 log = logging.getLogger(__name__)
 
 
-class LauncherGone(Exception):
-    """The launcher cannot be reached, or went away before it answered."""
+class ShimGone(Exception):
+    """The shim cannot be reached, or went away before it answered."""
 
 
-class LauncherClient:
-    """Talks to one launcher; connects again, with back-off, when the connection ends.
+class ShimClient:
+    """Talks to one shim; connects again, with back-off, when the connection ends.
 
-    `on_snapshot` is given every process the launcher knows each time a connection stands, and
+    `on_snapshot` is given every process the shim knows each time a connection stands, and
     `on_exited` each end after that: together they miss nothing.
     """
 
@@ -48,30 +48,30 @@ class LauncherClient:
         self._backoff = Backoff(first=0.02, cap=1.0, rng=rng)
         self._on_snapshot = on_snapshot
         self._on_exited = on_exited
-        self._tasks = TaskSet("launcher-client")
+        self._tasks = TaskSet("shim-client")
         self._writer: asyncio.StreamWriter | None = None
         self._waiting: dict[int, asyncio.Future[dict[str, Any]]] = {}
         self._calls = 0
         self._connected = asyncio.Event()
         self.trouble = "not connected yet"
-        """Why the launcher cannot be used, for people; empty when it can."""
+        """Why the shim cannot be used, for people; empty when it can."""
         self.capabilities: dict[str, str] = {}
 
     async def start(self, timeout: float) -> None:
-        """Returns when connected. Raises LauncherGone after `timeout` seconds."""
+        """Returns when connected. Raises ShimGone after `timeout` seconds."""
         self._tasks.spawn(self._stay_connected(), name="connection")
         try:
             async with asyncio.timeout(timeout):
                 await self._connected.wait()
         except TimeoutError:
-            raise LauncherGone(f"no launcher at {self._path}: {self.trouble}") from None
+            raise ShimGone(f"no shim at {self._path}: {self.trouble}") from None
 
     async def stop(self) -> None:
         await self._tasks.close()
         self._disconnected()
 
     async def start_process(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
-        """Raises LauncherError or LauncherGone, as all calls here do."""
+        """Raises ShimError or ShimGone, as all calls here do."""
         answer = await self._call("start", id=process_id, spec=asdict(spec))
         return protocol.record_from_json(answer["process"])
 
@@ -126,15 +126,15 @@ class LauncherClient:
                 os.close(fd)
         reader, writer = await asyncio.open_unix_connection(sock=connection)
         try:
-            await self._read(reader)  # The launcher's greeting.
+            await self._read(reader)  # The shim's greeting.
             writer.write(call[1:])
             message = await self._read(reader)
         except (OSError, asyncio.IncompleteReadError):
-            raise LauncherGone("the node's launcher went away while a command ran") from None
+            raise ShimGone("the node's shim went away while a command ran") from None
         finally:
             writer.close()
         if "error" in message:
-            raise LauncherError(message["error"]["code"], message["error"]["message"])
+            raise ShimError(message["error"]["code"], message["error"]["message"])
         result: dict[str, Any] = message["result"]
         return result
 
@@ -151,13 +151,13 @@ class LauncherClient:
             await asyncio.get_running_loop().sock_connect(connection, str(self._path))
         except OSError as error:
             connection.close()
-            raise LauncherGone(f"the node's launcher does not answer: {error}") from None
+            raise ShimGone(f"the node's shim does not answer: {error}") from None
         return connection
 
     async def _call(self, do: str, **values: Any) -> dict[str, Any]:
         writer = self._writer
         if writer is None:
-            raise LauncherGone(self.trouble)
+            raise ShimGone(self.trouble)
         self._calls += 1
         number = self._calls
         answer: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
@@ -181,12 +181,12 @@ class LauncherClient:
                 await self._connection()
             except (OSError, asyncio.IncompleteReadError) as error:
                 self.trouble = (
-                    f"the node's launcher, which owns its pods, does not answer ({error}): "
+                    f"the node's shim, which owns its pods, does not answer ({error}): "
                     "start it again"
                 )
             except ProtocolError as error:
                 self.trouble = str(error)
-                log.error("the launcher at %s: %s", self._path, error)
+                log.error("the shim at %s: %s", self._path, error)
             finally:
                 self._disconnected()
             await asyncio.sleep(self._backoff.next())
@@ -195,9 +195,9 @@ class LauncherClient:
         reader, writer = await asyncio.open_unix_connection(self._path)
         self._writer = writer
         hello = await self._read(reader)
-        if hello.get("launcher") != protocol.VERSION:
+        if hello.get("shim") != protocol.VERSION:
             raise ProtocolError(
-                f"it has version {hello.get('launcher')!r}, this program {protocol.VERSION}: "
+                f"it has version {hello.get('shim')!r}, this program {protocol.VERSION}: "
                 "restart the node, so that both are of one release"
             )
         self.capabilities = hello["capabilities"]
@@ -228,7 +228,7 @@ class LauncherClient:
             return  # The call was cancelled, or it is the answer to a `cancel`.
         if "error" in message:
             error = message["error"]
-            answer.set_exception(LauncherError(error["code"], error["message"]))
+            answer.set_exception(ShimError(error["code"], error["message"]))
         else:
             answer.set_result(message["result"])
 
@@ -238,6 +238,4 @@ class LauncherClient:
             self._writer = None
         for answer in self._waiting.values():
             if not answer.done():
-                answer.set_exception(
-                    LauncherGone("the node's launcher went away before it answered")
-                )
+                answer.set_exception(ShimGone("the node's shim went away before it answered"))

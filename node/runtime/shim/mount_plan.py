@@ -25,7 +25,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from podling.node.runtime.launcher.protocol import Bind
+from podling.node.runtime.shim.protocol import Bind
 
 Kind = Literal["file", "folder", "missing"]
 

@@ -1,11 +1,11 @@
-"""The launcher's memory on disk: one small JSON file a process, and one for the launcher itself.
+"""The shim's memory on disk: one small JSON file a process, and one for the shim itself.
 
-    STATE_DIR/lock                    held (flock) by the launcher that lives
-    STATE_DIR/launcher.json           {"version": 1, "marker": "…", "boot_id": "…", "forks": 123}
+    STATE_DIR/lock                    held (flock) by the shim that lives
+    STATE_DIR/shim.json           {"version": 1, "marker": "…", "boot_id": "…", "forks": 123}
     STATE_DIR/processes/ID.json       {"version": 1, "process": {…}}
 
 Files are 0600, folders 0700. A file is replaced in one step, so it is whole or absent, whenever the
-launcher is killed. There is no fsync: after a loss of power no process is left to be found again.
+shim is killed. There is no fsync: after a loss of power no process is left to be found again.
 """
 
 import json
@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from podling.node.runtime.launcher.protocol import ProcessRecord, ProtocolError, record_from_json
+from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, record_from_json
 
 VERSION = 1
 
 MARKER = "PODLING_CONTAINER"
-"""Environment variable of every process below a launcher: `<launcher's marker>/<process id>`. It
+"""Environment variable of every process below a shim: `<shim's marker>/<process id>`. It
 finds those that left their parent and their session."""
 
 
@@ -28,19 +28,19 @@ class StateError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class LauncherIdentity:
-    """Which launcher made the processes of a state folder, and when."""
+class ShimIdentity:
+    """Which shim made the processes of a state folder, and when."""
 
     marker: str
     """Unique; the first half of MARKER's value."""
     boot_id: str
     forks: int
-    """The machine's fork count when the launcher started, -1 if unknown: while fewer than
+    """The machine's fork count when the shim started, -1 if unknown: while fewer than
     `process_table.ids_before_reuse()` came since, no process id was used twice."""
 
 
 class ProcessFiles:
-    """The files of one launcher."""
+    """The files of one shim."""
 
     def __init__(self, state_dir: Path) -> None:
         self._state_dir = state_dir
@@ -61,22 +61,20 @@ class ProcessFiles:
     def delete(self, process_id: str) -> None:
         self._path(process_id).unlink(missing_ok=True)
 
-    def load_identity(self) -> LauncherIdentity | None:
-        """None if no launcher ever ran here. Raises StateError."""
-        path = self._state_dir / "launcher.json"
+    def load_identity(self) -> ShimIdentity | None:
+        """None if no shim ever ran here. Raises StateError."""
+        path = self._state_dir / "shim.json"
         if not path.exists():
             return None
         values = read_json(path)
         try:
-            return LauncherIdentity(
-                str(values["marker"]), str(values["boot_id"]), int(values["forks"])
-            )
+            return ShimIdentity(str(values["marker"]), str(values["boot_id"]), int(values["forks"]))
         except (KeyError, TypeError, ValueError) as error:
             raise damaged(path, f"field {error} is missing or wrong") from None
 
-    def save_identity(self, identity: LauncherIdentity) -> None:
+    def save_identity(self, identity: ShimIdentity) -> None:
         write_json(
-            self._state_dir / "launcher.json",
+            self._state_dir / "shim.json",
             {"marker": identity.marker, "boot_id": identity.boot_id, "forks": identity.forks},
         )
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from podling.node.images import descriptors, layers
-from podling.node.runtime.launcher.protocol import Bind, ExecSpec, ImageRoot, LauncherError
+from podling.node.runtime.shim.protocol import Bind, ExecSpec, ImageRoot, ShimError
 from tests.node.images.made_images import layer, programs
 from tests.node.runtime.launched import Watcher, spec
 
@@ -102,7 +102,7 @@ async def test_a_volume_that_is_not_there_is_a_failed_start(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
     root = ImageRoot(image, str(folder / "changes"))
-    with pytest.raises(LauncherError, match="No such file or directory: /gone"):
+    with pytest.raises(ShimError, match="No such file or directory: /gone"):
         await watcher.client.start_process(
             "c1", spec("sh", env=ENVIRONMENT, root=root, binds=(Bind("/gone", "/a"),))
         )

@@ -1,7 +1,7 @@
 """Reaping: learning that processes ended, and taking along everything they leave behind.
 
-The launcher is the parent of every orphan below it (PR_SET_CHILD_SUBREAPER). So when a container's
-first process ends, what it leaves is found among the launcher's own children: in the session of the
+The shim is the parent of every orphan below it (PR_SET_CHILD_SUBREAPER). So when a container's
+first process ends, what it leaves is found among the shim's own children: in the session of the
 first process, or bearing the container's marker. All of it is killed, and the end is reported only
 when it is gone, as with a container whose process namespace ends. SIGCHLD drives everything; there
 is no timer while nothing happens.
@@ -13,9 +13,9 @@ import os
 import signal
 from collections.abc import Callable
 
-from podling.node.runtime.launcher import process_table
-from podling.node.runtime.launcher.process_files import MARKER
-from podling.node.runtime.launcher.supervised import Supervised
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.process_files import MARKER
+from podling.node.runtime.shim.supervised import Supervised
 
 log = logging.getLogger(__name__)
 

@@ -5,10 +5,10 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from podling.node.runtime.launcher import child
-from podling.node.runtime.launcher.outlet import Outlet
-from podling.node.runtime.launcher.output import Pump, Sink
-from podling.node.runtime.launcher.protocol import LauncherError
+from podling.node.runtime.shim import child
+from podling.node.runtime.shim.outlet import Outlet
+from podling.node.runtime.shim.output import Pump, Sink
+from podling.node.runtime.shim.protocol import ShimError
 
 
 class Descriptors:
@@ -18,9 +18,9 @@ class Descriptors:
         self.numbers = tuple(numbers)
 
     def take(self) -> tuple[int, int, int]:
-        """They are the caller's from now on. Raises LauncherError if they did not all come."""
+        """They are the caller's from now on. Raises ShimError if they did not all come."""
         if len(self.numbers) != 3:
-            raise LauncherError("invalid", f"{len(self.numbers)} descriptors came instead of 3")
+            raise ShimError("invalid", f"{len(self.numbers)} descriptors came instead of 3")
         (stdin, stdout, stderr), self.numbers = self.numbers, ()
         return stdin, stdout, stderr
 
@@ -48,7 +48,7 @@ def fork(
 ) -> Forked:
     """A child whose output goes into `sinks`; of a terminal, all into the first.
 
-    Without `stdin` it reads nothing. Raises LauncherError.
+    Without `stdin` it reads nothing. Raises ShimError.
     """
     ours: list[int] = []
     theirs: list[int] = []
@@ -64,7 +64,7 @@ def fork(
             os.close(fd)
         for sink in sinks:
             sink.end()
-        raise LauncherError("start_failed", f"cannot start a process: {error}") from None
+        raise ShimError("start_failed", f"cannot start a process: {error}") from None
     finally:
         for fd in theirs:
             os.close(fd)
@@ -85,7 +85,7 @@ def fork_on(plan: child.ChildPlan, streams: Descriptors) -> Forked:
     try:
         return Forked(child.fork(replace(plan, stdin=stdin, stdout=stdout, stderr=stderr)), [])
     except OSError as error:
-        raise LauncherError("start_failed", f"cannot start a process: {error}") from None
+        raise ShimError("start_failed", f"cannot start a process: {error}") from None
     finally:
         for fd in taken:
             os.close(fd)

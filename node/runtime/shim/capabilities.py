@@ -1,17 +1,17 @@
-"""What this machine lets the launcher do for a pod, found out by trying it."""
+"""What this machine lets the shim do for a pod, found out by trying it."""
 
 import os
 import tempfile
 from dataclasses import asdict, dataclass
 from typing import NoReturn
 
-from podling.node.runtime.launcher import linux, mount_namespace
-from podling.node.runtime.launcher.mount_namespace import Way
+from podling.node.runtime.shim import linux, mount_namespace
+from podling.node.runtime.shim.mount_namespace import Way
 
 
 @dataclass(frozen=True, slots=True)
 class Capabilities:
-    """Found once, when the launcher starts."""
+    """Found once, when the shim starts."""
 
     mount_namespace: Way
     """How a pod can be given mounts of its own: volumes, /etc/resolv.conf, /etc/hosts."""

@@ -1,6 +1,6 @@
-"""The launcher: starts, stops and records processes. `server` serves it on a socket.
+"""The shim: starts, stops and records processes. `server` serves it on a socket.
 
-A process is known from `start` until `forget`, across restarts of the launcher: first as running,
+A process is known from `start` until `forget`, across restarts of the shim: first as running,
 then as ended with its exit code. Every change is on disk before it is reported.
 """
 
@@ -17,24 +17,24 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
 
 from podling.aiokit.clock import WallClock
-from podling.node.runtime.launcher import child, mount_plan, process_table, standard_streams
-from podling.node.runtime.launcher.attachments import Attachment
-from podling.node.runtime.launcher.disks import readable_disks
-from podling.node.runtime.launcher.mount_namespace import Way
-from podling.node.runtime.launcher.output import Capture, Discard, LogFile, Sink
-from podling.node.runtime.launcher.process_files import MARKER, ProcessFiles
-from podling.node.runtime.launcher.protocol import (
+from podling.node.runtime.shim import child, mount_plan, process_table, standard_streams
+from podling.node.runtime.shim.attachments import Attachment
+from podling.node.runtime.shim.disks import readable_disks
+from podling.node.runtime.shim.mount_namespace import Way
+from podling.node.runtime.shim.output import Capture, Discard, LogFile, Sink
+from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
+from podling.node.runtime.shim.protocol import (
     Bind,
     ExecResult,
     ExecSpec,
-    LauncherError,
     ProcessRecord,
     ProcessSpec,
+    ShimError,
 )
-from podling.node.runtime.launcher.reaper import Reaper
-from podling.node.runtime.launcher.socket_keeper import SocketKeeper
-from podling.node.runtime.launcher.standard_streams import Descriptors
-from podling.node.runtime.launcher.supervised import Supervised, decode_status
+from podling.node.runtime.shim.reaper import Reaper
+from podling.node.runtime.shim.socket_keeper import SocketKeeper
+from podling.node.runtime.shim.standard_streams import Descriptors
+from podling.node.runtime.shim.supervised import Supervised, decode_status
 
 log = logging.getLogger(__name__)
 
@@ -42,8 +42,8 @@ OnEnded = Callable[[ProcessRecord], None]
 
 
 @dataclass(frozen=True, slots=True)
-class LauncherLimits:
-    """The bounds of what one launcher does."""
+class ShimLimits:
+    """The bounds of what one shim does."""
 
     log_bytes: int = 10 * 1024 * 1024
     """Size at which a container's log is rotated (kubelet: containerLogMaxSize)."""
@@ -64,12 +64,12 @@ class HiddenFolder:
     """What is seen of it all the same, by everybody."""
 
 
-class Launcher:
+class Shim:
     """All processes of one node. Lives on one event loop, in the process's main thread."""
 
     def __init__(
         self,
-        limits: LauncherLimits,
+        limits: ShimLimits,
         files: ProcessFiles,
         reaper_marker: str,
         way: Way,
@@ -96,13 +96,13 @@ class Launcher:
         self._closing = False
 
     def open(self, remembered: Sequence[ProcessRecord]) -> None:
-        """Begin to reap. Of what an earlier launcher left running, nothing lives any more."""
+        """Begin to reap. Of what an earlier shim left running, nothing lives any more."""
         self._null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
         for record in remembered:
             if not record.finished_at:
                 record.finished_at = self._now()
                 record.exit_code, record.signal = 128 + signal.SIGKILL, signal.SIGKILL
-                record.message = "the node's launcher ended while this container was running"
+                record.message = "the node's shim ended while this container was running"
                 self._files.save(record)
             self._records[record.id] = record
         self._reaper.start()
@@ -125,13 +125,13 @@ class Launcher:
     async def start(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
         """Start a process; returns when its command runs.
 
-        Raises LauncherError: `exists`, `invalid`, or `start_failed`, and then the process is
+        Raises ShimError: `exists`, `invalid`, or `start_failed`, and then the process is
         remembered as ended, with the exit code and message of the failure. Never to be cancelled.
         """
         if process_id in self._records:
-            raise LauncherError("exists", f"process {process_id} exists already")
+            raise ShimError("exists", f"process {process_id} exists already")
         if not spec.argv or not process_id.replace("-", "").isalnum():
-            raise LauncherError("invalid", "a process needs an id and a command")
+            raise ShimError("invalid", "a process needs an id and a command")
         self._check_room()
         try:
             plan = self._child_plan(process_id, spec)
@@ -139,7 +139,7 @@ class Launcher:
             forked = standard_streams.fork(
                 plan, _log_sinks(log_file), stdin=spec.stdin, terminal=spec.terminal
             )
-        except LauncherError as error:
+        except ShimError as error:
             self._remember_refused(process_id, str(error))
             raise
         process = Supervised(
@@ -165,13 +165,13 @@ class Launcher:
             self._files.save(record)
         if record.message:
             await process.settled.wait()
-            raise LauncherError("start_failed", record.message)
+            raise ShimError("start_failed", record.message)
         return record
 
     async def stop(self, process_id: str, number: int, grace: float) -> ProcessRecord:
         """Signal a process, SIGKILL it after `grace` seconds; returns when it has ended.
 
-        May be called again with a shorter grace period. Raises LauncherError `not_found`.
+        May be called again with a shorter grace period. Raises ShimError `not_found`.
         """
         record = self._record(process_id)
         process = self._running.get(process_id)
@@ -189,11 +189,11 @@ class Launcher:
         them it reads nothing, and what it prints is in the result.
 
         Ends it when the time-out passes, when the process ends, and when this call is cancelled.
-        Raises LauncherError: `not_found`, `not_running`, `start_failed`.
+        Raises ShimError: `not_found`, `not_running`, `start_failed`.
         """
         record = self._record(process_id)
         if process_id not in self._running or not record.ran:
-            raise LauncherError("not_running", f"container {process_id} is not running")
+            raise ShimError("not_running", f"container {process_id} is not running")
         self._check_room()
         out = Capture(self._limits.exec_output_bytes)
         err = Capture(self._limits.exec_output_bytes)
@@ -220,7 +220,7 @@ class Launcher:
                 self._reaper.kill(process)
             process.close_output()
         if failure:
-            raise LauncherError("start_failed", failure)
+            raise ShimError("start_failed", failure)
         code = decode_status(process.exit_status)[0] if process.exit_status is not None else 137
         return ExecResult(code, out.content(), err.content(), timed_out)
 
@@ -229,7 +229,7 @@ class Launcher:
 
         `types`: the client has input for the process.
 
-        Cancelling this lets go of the client. Raises LauncherError `not_found`, `not_running`.
+        Cancelling this lets go of the client. Raises ShimError `not_found`, `not_running`.
         """
         attachment = Attachment(self._running_process(process_id), streams, types=types)
         try:
@@ -238,46 +238,46 @@ class Launcher:
             attachment.close()
 
     def resize(self, process_id: str, width: int, height: int) -> None:
-        """Of its terminal, in characters. Raises LauncherError `not_found`, `not_running`."""
+        """Of its terminal, in characters. Raises ShimError `not_found`, `not_running`."""
         process = self._running_process(process_id)
         if process.terminal >= 0:
             size = struct.pack("HHHH", height, width, 0, 0)
             fcntl.ioctl(process.terminal, termios.TIOCSWINSZ, size)
 
     def forget(self, process_id: str) -> None:
-        """Drop an ended process; an unknown one is no error. Raises LauncherError `invalid`."""
+        """Drop an ended process; an unknown one is no error. Raises ShimError `invalid`."""
         if process_id in self._running:
-            raise LauncherError("invalid", f"process {process_id} still runs: stop it first")
+            raise ShimError("invalid", f"process {process_id} still runs: stop it first")
         if self._records.pop(process_id, None) is not None:
             self._files.delete(process_id)
 
     def reopen_log(self, process_id: str) -> None:
-        """Go on in a new log file. Raises LauncherError `not_found`, `not_running`, `internal`."""
+        """Go on in a new log file. Raises ShimError `not_found`, `not_running`, `internal`."""
         process = self._running_process(process_id)
         if process.log_file is not None:
             try:
                 process.log_file.reopen()
             except OSError as error:
-                raise LauncherError("internal", f"cannot reopen the log: {error}") from None
+                raise ShimError("internal", f"cannot reopen the log: {error}") from None
 
     def _record(self, process_id: str) -> ProcessRecord:
         record = self._records.get(process_id)
         if record is None:
-            raise LauncherError("not_found", f"no process {process_id}")
+            raise ShimError("not_found", f"no process {process_id}")
         return record
 
     def _running_process(self, process_id: str) -> Supervised:
         self._record(process_id)
         process = self._running.get(process_id)
         if process is None:
-            raise LauncherError("not_running", f"container {process_id} is not running")
+            raise ShimError("not_running", f"container {process_id} is not running")
         return process
 
     def _check_room(self) -> None:
         if self._closing:
-            raise LauncherError("internal", "the node's launcher is stopping")
+            raise ShimError("internal", "the node's shim is stopping")
         if len(self._running) + len(self._execs) >= self._limits.processes:
-            raise LauncherError(
+            raise ShimError(
                 "internal", f"this node already runs {self._limits.processes} processes"
             )
 
@@ -299,11 +299,11 @@ class Launcher:
         mounts = None
         if spec.root is not None:
             if self._way != "root":
-                raise LauncherError("start_failed", "only root can give a process another root")
+                raise ShimError("start_failed", "only root can give a process another root")
         elif spec.binds and self._way == "none":
             unseen = mount_plan.unseen(spec.binds, _same_file)
             if unseen:
-                raise LauncherError(
+                raise ShimError(
                     "start_failed",
                     f"cannot mount {unseen[0].source} at {unseen[0].target}: this node may not "
                     "make mount namespaces (run it as root, or allow user namespaces)",
@@ -326,7 +326,7 @@ class Launcher:
         try:
             plan = mount_plan.plan(binds, _kind_of, os.path.realpath, hidden.path, disks)
         except mount_plan.MountError as error:
-            raise LauncherError("start_failed", str(error)) from None
+            raise ShimError("start_failed", str(error)) from None
         if plan.top or plan.overlays:
             os.makedirs(spec.scratch, mode=0o700, exist_ok=True)
         return plan
@@ -347,7 +347,7 @@ class Launcher:
         try:
             return LogFile(path, self._wall_clock, self._limits.log_bytes, self._limits.log_files)
         except OSError as error:
-            raise LauncherError("start_failed", f"cannot write the log: {error}") from None
+            raise ShimError("start_failed", f"cannot write the log: {error}") from None
 
     def _process_ended(self, process: Supervised) -> None:
         if process.is_exec:
@@ -385,7 +385,7 @@ def _as_user(spec: ProcessSpec) -> ProcessSpec:
     if os.getuid() == 0:
         return spec
     if spec.user not in (None, os.getuid()):
-        raise LauncherError(
+        raise ShimError(
             "start_failed",
             f"cannot run as user {spec.user}: this node runs as user {os.getuid()}, without root",
         )

@@ -1,7 +1,7 @@
-"""From fork to exec: what happens in the new process, and how it reports to the launcher.
+"""From fork to exec: what happens in the new process, and how it reports to the shim.
 
-    launcher                          child
-    fork ---------------------------> own session, SIGKILL when the launcher dies
+    shim                          child
+    fork ---------------------------> own session, SIGKILL when the shim dies
     write the process's record        mounts, user, output, working folder
     go (one byte) ------------------> exec
     end of file on `status` <-------- (closed by the exec: it runs)
@@ -9,7 +9,7 @@
 
 The record is on disk before a line of the command runs: even after a crash, its processes can be
 found again. All signals are blocked across the fork, because a signal taken by the child would be
-written into the launcher's own wake-up pipe.
+written into the shim's own wake-up pipe.
 """
 
 import contextlib
@@ -24,10 +24,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
-from podling.node.runtime.launcher import image_root, linux, mount_namespace, seccomp
-from podling.node.runtime.launcher.mount_namespace import Way
-from podling.node.runtime.launcher.mount_plan import MountPlan
-from podling.node.runtime.launcher.protocol import Bind, ImageRoot
+from podling.node.runtime.shim import image_root, linux, mount_namespace, seccomp
+from podling.node.runtime.shim.mount_namespace import Way
+from podling.node.runtime.shim.mount_plan import MountPlan
+from podling.node.runtime.shim.protocol import Bind, ImageRoot
 
 EXIT_SETUP = 128
 """What surrounds the command could not be set up (containerd's StartError)."""
@@ -61,7 +61,7 @@ class ChildPlan:
     terminal: bool = False
     """`stdin` is a terminal, which becomes the one that controls the session."""
     address: str = ""
-    """Have the launcher look at the addresses of its sockets: see `socket_keeper`."""
+    """Have the shim look at the addresses of its sockets: see `socket_keeper`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,14 +82,14 @@ def fork(plan: ChildPlan) -> Child:
     status_read, status_write = os.pipe2(os.O_CLOEXEC)
     go_read, go_write = os.pipe2(os.O_CLOEXEC)
     calls, calls_child = socket.socketpair() if plan.address else (None, None)
-    launcher = os.getpid()
+    shim = os.getpid()
     before = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     try:
         pid = os.fork()
         if pid == 0:
-            # Otherwise a dead launcher would leave a child that waits for ever.
+            # Otherwise a dead shim would leave a child that waits for ever.
             os.close(go_write)
-            _become(plan, launcher, go_read, status_write, calls_child)
+            _become(plan, shim, go_read, status_write, calls_child)
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
         os.close(status_write)
@@ -111,7 +111,7 @@ def failure(report: bytes) -> str:
 
 
 def _become(
-    plan: ChildPlan, launcher: int, go: int, status: int, calls: socket.socket | None
+    plan: ChildPlan, shim: int, go: int, status: int, calls: socket.socket | None
 ) -> NoReturn:
     code, message = EXIT_SETUP, ""
     try:
@@ -120,7 +120,7 @@ def _become(
         _surround(plan, calls)
         _reset_signals()
         linux.die_with_parent()
-        if os.getppid() != launcher or os.read(go, 1) != b"g":
+        if os.getppid() != shim or os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)
         code, message = _exec(plan.argv, plan.env)
     except OSError as error:
@@ -181,7 +181,7 @@ def _withhold(capabilities: Sequence[int]) -> None:
         try:
             linux.withhold_capability(number)
         except OSError as error:
-            # This kernel does not know it, or the launcher may withhold nothing and has few itself.
+            # This kernel does not know it, or the shim may withhold nothing and has few itself.
             if error.errno not in (errno.EINVAL, errno.EPERM):
                 raise
 
