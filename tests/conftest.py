@@ -1,5 +1,6 @@
 """For all tests."""
 
+import pytest
 from hypothesis import HealthCheck, settings
 
 # How long an example takes depends on what else the machine does. The examples are the same in
@@ -10,3 +11,14 @@ for name, same in (("podling", True), ("search", False)):
         name, deadline=None, derandomize=same, suppress_health_check=[HealthCheck.too_slow]
     )
 settings.load_profile("podling")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--slow", action="store_true", help="run the tests marked `slow`, too")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if not config.getoption("--slow"):
+        slow = [item for item in items if item.get_closest_marker("slow")]
+        config.hook.pytest_deselected(items=slow)
+        items[:] = [item for item in items if not item.get_closest_marker("slow")]
