@@ -24,10 +24,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
-from podling.node.runtime.shim import image_root, linux, mount_namespace, seccomp
-from podling.node.runtime.shim.mount_namespace import Way
-from podling.node.runtime.shim.mount_plan import MountPlan
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.isolation import image_root, mount_namespace
+from podling.node.runtime.shim.isolation.mount_namespace import Way
+from podling.node.runtime.shim.isolation.mount_plan import MountPlan
 from podling.node.runtime.shim.protocol import Bind, ImageRoot
+from podling.node.runtime.shim.sockets import seccomp
 
 EXIT_SETUP = 128
 """What surrounds the command could not be set up (containerd's StartError)."""

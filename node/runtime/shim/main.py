@@ -16,7 +16,8 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource, random_uuid
-from podling.node.runtime.shim import capabilities, leftovers, linux, process_table
+from podling.node.runtime.shim import leftovers, linux, process_table
+from podling.node.runtime.shim.isolation import capabilities
 from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, StateError
 from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.node.runtime.shim.server import ShimServer

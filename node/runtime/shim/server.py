@@ -13,7 +13,7 @@ from podling.aiokit.tasks import TaskSet
 from podling.node.runtime.shim import protocol
 from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, ShimError
 from podling.node.runtime.shim.shim import Shim
-from podling.node.runtime.shim.standard_streams import Descriptors
+from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 
 log = logging.getLogger(__name__)
 

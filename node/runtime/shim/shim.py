@@ -17,11 +17,10 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
 
 from podling.aiokit.clock import WallClock
-from podling.node.runtime.shim import child, mount_plan, process_table, standard_streams
-from podling.node.runtime.shim.attachments import Attachment
-from podling.node.runtime.shim.disks import readable_disks
-from podling.node.runtime.shim.mount_namespace import Way
-from podling.node.runtime.shim.output import Capture, Discard, LogFile, Sink
+from podling.node.runtime.shim import child, process_table
+from podling.node.runtime.shim.isolation import mount_plan
+from podling.node.runtime.shim.isolation.disks import readable_disks
+from podling.node.runtime.shim.isolation.mount_namespace import Way
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
 from podling.node.runtime.shim.protocol import (
     Bind,
@@ -32,8 +31,11 @@ from podling.node.runtime.shim.protocol import (
     ShimError,
 )
 from podling.node.runtime.shim.reaper import Reaper
-from podling.node.runtime.shim.socket_keeper import SocketKeeper
-from podling.node.runtime.shim.standard_streams import Descriptors
+from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
+from podling.node.runtime.shim.stdio import standard_streams
+from podling.node.runtime.shim.stdio.attachments import Attachment
+from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink
+from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised, decode_status
 
 log = logging.getLogger(__name__)

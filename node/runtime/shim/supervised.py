@@ -4,9 +4,9 @@ import asyncio
 import os
 from dataclasses import dataclass, field
 
-from podling.node.runtime.shim.outlet import Outlet
-from podling.node.runtime.shim.output import LogFile, Pump
 from podling.node.runtime.shim.protocol import ProcessSpec
+from podling.node.runtime.shim.stdio.outlet import Outlet
+from podling.node.runtime.shim.stdio.output import LogFile, Pump
 
 
 @dataclass(slots=True)

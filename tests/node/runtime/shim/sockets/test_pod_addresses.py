@@ -7,9 +7,9 @@ from ipaddress import IPv4Address, ip_address
 
 import pytest
 
-from podling.node.runtime.shim import pod_addresses
-from podling.node.runtime.shim.pod_addresses import Address
 from podling.node.runtime.shim.protocol import ExecSpec
+from podling.node.runtime.shim.sockets import pod_addresses
+from podling.node.runtime.shim.sockets.pod_addresses import Address
 from tests.node.runtime.launched import PATH, Watcher, spec
 from tests.ports import free_ports
 from tests.waiting import until

@@ -9,9 +9,9 @@ A slow client slows the container down, as with every container engine, and lose
 import asyncio
 import os
 
-from podling.node.runtime.shim.outlet import Outlet
-from podling.node.runtime.shim.output import Pump
-from podling.node.runtime.shim.standard_streams import Descriptors
+from podling.node.runtime.shim.stdio.outlet import Outlet
+from podling.node.runtime.shim.stdio.output import Pump
+from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised
 
 

@@ -14,8 +14,9 @@ import os
 from collections.abc import Sequence
 from typing import Final
 
-from podling.node.runtime.shim import linux, mount_namespace
-from podling.node.runtime.shim.mount_namespace import Way
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.isolation import mount_namespace
+from podling.node.runtime.shim.isolation.mount_namespace import Way
 from podling.node.runtime.shim.protocol import Bind, ImageRoot
 
 DEVICES: Final = ("full", "null", "random", "tty", "urandom", "zero")

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from podling.node.runtime.shim import child
-from podling.node.runtime.shim.outlet import Outlet
-from podling.node.runtime.shim.output import Pump, Sink
 from podling.node.runtime.shim.protocol import ShimError
+from podling.node.runtime.shim.stdio.outlet import Outlet
+from podling.node.runtime.shim.stdio.output import Pump, Sink
 
 
 class Descriptors:

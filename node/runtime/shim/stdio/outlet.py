@@ -6,7 +6,7 @@ While much waits to be written, the pumps that it comes from are held.
 import asyncio
 import os
 
-from podling.node.runtime.shim.output import Pump
+from podling.node.runtime.shim.stdio.output import Pump
 
 HELD_MAX = 256 << 10
 """Bytes that may wait in an outlet before its feeders are held."""

@@ -15,9 +15,10 @@ import socket
 from collections.abc import Iterator
 from ipaddress import IPv4Address
 
-from podling.node.runtime.shim import linux, pod_addresses, process_table, seccomp
-from podling.node.runtime.shim.pod_addresses import Address
-from podling.node.runtime.shim.seccomp import Call
+from podling.node.runtime.shim import linux, process_table
+from podling.node.runtime.shim.sockets import pod_addresses, seccomp
+from podling.node.runtime.shim.sockets.pod_addresses import Address
+from podling.node.runtime.shim.sockets.seccomp import Call
 
 log = logging.getLogger(__name__)
 

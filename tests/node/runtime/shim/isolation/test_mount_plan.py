@@ -4,8 +4,8 @@ import posixpath
 
 import pytest
 
-from podling.node.runtime.shim import mount_plan
-from podling.node.runtime.shim.mount_plan import (
+from podling.node.runtime.shim.isolation import mount_plan
+from podling.node.runtime.shim.isolation.mount_plan import (
     Kind,
     MountError,
     MountPlan,

@@ -5,7 +5,7 @@ from pathlib import Path
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.node.runtime.shim.output import PIECE, Capture, LineCutter, LogFile, timestamp
+from podling.node.runtime.shim.stdio.output import PIECE, Capture, LineCutter, LogFile, timestamp
 
 NOW = b"2026-01-31T12:00:00.000000000Z"
 

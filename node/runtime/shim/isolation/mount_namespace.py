@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Literal
 
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.mount_plan import MountPlan, Node, Overlay
+from podling.node.runtime.shim.isolation.mount_plan import MountPlan, Node, Overlay
 
 #: How a mount namespace can be created: as root, inside a user namespace, or not at all.
 Way = Literal["root", "user", "none"]

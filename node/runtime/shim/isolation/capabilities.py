@@ -5,8 +5,9 @@ import tempfile
 from dataclasses import asdict, dataclass
 from typing import NoReturn
 
-from podling.node.runtime.shim import linux, mount_namespace
-from podling.node.runtime.shim.mount_namespace import Way
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.isolation import mount_namespace
+from podling.node.runtime.shim.isolation.mount_namespace import Way
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,1 @@
+"""What separates a container from the node: namespaces, root file system, privileges."""

@@ -1,0 +1,1 @@
+"""Redirects `bind` and `connect` to the pod's address where pods share the loopback device."""

@@ -1,0 +1,1 @@
+"""Standard input, output and error of containers: pipes, terminals, log files, attached clients."""
