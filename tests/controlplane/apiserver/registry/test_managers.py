@@ -27,7 +27,6 @@ def owned(obj: Object) -> dict[str, set[str]]:
         (kinds.SERVICE, {".spec.clusterIP", ".spec.ipFamilies", ".spec.ipFamilyPolicy"}),
         (kinds.NAMESPACE, {".spec.finalizers"}),
     ],
-    ids=str,
 )
 async def test_what_admission_and_the_strategy_add_has_no_manager(
     api: Api, kind: Kind, added: set[str]
