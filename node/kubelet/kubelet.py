@@ -206,6 +206,10 @@ class Kubelet:
         name, version = await self._runtime.version()
         self._facts.runtime_name = name
         self._runtime_version = f"{name}://{version}"
+        conditions = await self._runtime.conditions()
+        self._facts.capabilities = conditions.capabilities
+        self._facts.runtime_handlers = conditions.handlers
+        self._facts.seccomp_directory = str(self._config.root_directory / "seccomp")
         await self._prober.start()
         await self._events.start()
         await self._recorder.start()
@@ -319,6 +323,8 @@ class Kubelet:
             runtime=self._runtime_version,
             version=self._config.version,
             readiness=self._readiness,
+            runtime_handlers=self._facts.runtime_handlers,
+            isolation_level=self._facts.default_level,
         )
 
     def _runtime_changed(self, uid: str) -> None:

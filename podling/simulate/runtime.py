@@ -195,6 +195,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             state=cri.SANDBOX_READY,
             created_at=self._now(),
             network=cri.PodSandboxNetworkStatus(ip=next(self._addresses)),
+            runtime_handler=request.runtime_handler,
             labels=config.labels,
             annotations=config.annotations,
         )

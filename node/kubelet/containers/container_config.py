@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from podling.kube.objects import meta, quantity
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import expansion
+from podling.node.kubelet.containers import expansion, security_context
 from podling.node.kubelet.planning import container_hash, pod_spec
 
 POD_NAME = "io.kubernetes.pod.name"
@@ -61,8 +61,7 @@ def sandbox(
     )
     for container in pod_spec.all_containers(pod):
         config.port_mappings.extend(_port(port) for port in container.get("ports") or [])
-    if pod_spec.uses_host_network(pod):
-        config.linux.security_context.namespace_options.network = cri.NODE
+    security_context.apply_to_sandbox(pod, config.linux)
     return config
 
 
@@ -125,7 +124,7 @@ def container(
         tty=bool(spec.get("tty")),
     )
     _resources(spec, config.linux.resources)
-    _security(pod, spec, config.linux.security_context)
+    security_context.apply_to_container(pod, spec, config.linux.security_context)
     return config
 
 
@@ -166,45 +165,6 @@ def _resources(spec: Object, resources: cri.LinuxContainerResources) -> None:
         resources.cpu_quota = max(1000, quantity.parse(limits["cpu"]).milli_value() * 100)
     if "memory" in limits:
         resources.memory_limit_in_bytes = quantity.parse(limits["memory"]).value()
-
-
-def _security(pod: Object, spec: Object, context: cri.LinuxContainerSecurityContext) -> None:
-    of_pod = pod["spec"].get("securityContext") or {}
-    own = spec.get("securityContext") or {}
-    merged = {**of_pod, **own}
-    if merged.get("runAsUser") is not None:
-        context.run_as_user.value = merged["runAsUser"]
-    if merged.get("runAsGroup") is not None:
-        context.run_as_group.value = merged["runAsGroup"]
-    context.supplemental_groups.extend(of_pod.get("supplementalGroups") or [])
-    capabilities = own.get("capabilities") or {}
-    context.capabilities.add_capabilities.extend(capabilities.get("add") or [])
-    context.capabilities.drop_capabilities.extend(capabilities.get("drop") or [])
-    context.privileged = bool(own.get("privileged"))
-    context.readonly_rootfs = bool(own.get("readOnlyRootFilesystem"))
-    context.no_new_privs = own.get("allowPrivilegeEscalation") is False
-    if pod_spec.uses_host_network(pod):
-        context.namespace_options.network = cri.NODE
-
-
-def breaks_non_root(pod: Object, spec: Object, image: cri.Image) -> str:
-    """Why a container that must not run as root would, or might; empty if all is well."""
-    merged = {**(pod["spec"].get("securityContext") or {}), **(spec.get("securityContext") or {})}
-    if not merged.get("runAsNonRoot"):
-        return ""
-    full_name = f"{meta.name(pod)}_{meta.namespace(pod)}({meta.uid(pod)})"
-    where = f'(pod: "{full_name}", container: {spec["name"]})'
-    if merged.get("runAsUser") is not None:
-        broken = merged["runAsUser"] == 0
-        return f"container's runAsUser breaks non-root policy {where}" if broken else ""
-    if image.username:
-        return (
-            f"container has runAsNonRoot and image has non-numeric user ({image.username}), "
-            f"cannot verify user is non-root {where}"
-        )
-    if image.HasField("uid") and image.uid.value == 0:
-        return f"container has runAsNonRoot and image will run as root {where}"
-    return ""
 
 
 _DIGEST = re.compile(r"@[a-z0-9+._-]+:[0-9a-fA-F]+$")

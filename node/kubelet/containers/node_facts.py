@@ -1,9 +1,11 @@
 """What is known about the node as a whole; filled in while the kubelet starts. Pure."""
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import Protocol
 
 from podling.kube.objects.meta import Object
+from podling.node.isolation_levels import Feature, default_level
 from podling.node.kubelet.containers.container_config import DnsDefaults
 
 
@@ -19,6 +21,25 @@ class NodeFacts:
     allocatable: dict[str, str] = field(default_factory=dict)
     capabilities: Object = field(default_factory=dict)
     """What the runtime can do for a pod."""
+    runtime_handlers: list[Object] = field(default_factory=list)
+    """As in a Node's status."""
+    seccomp_directory: str = ""
+    """Holds the seccomp profiles of type Localhost."""
+
+    @property
+    def default_level(self) -> str:
+        """The isolation level of pods without a RuntimeClass; empty with other runtimes."""
+        return default_level(self.capabilities.get("levels", ()))
+
+    def lacking(self, handler: str) -> Collection[str]:
+        """The features that pods of this runtime handler do not have."""
+        levels: dict[str, list[str]] = self.capabilities.get("levels", {})
+        # This kubelet allocates no id ranges, whatever the runtime could do with them.
+        return {*levels.get(handler or self.default_level, ()), Feature.USER_NAMESPACE}
+
+    def mounts_files_at(self, handler: str) -> bool:
+        """As `mounts_files`, for the pods of one runtime handler."""
+        return self.mounts_files and Feature.NAMESPACES not in self.lacking(handler)
 
     @property
     def mounts_files(self) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import container_config
 from podling.node.kubelet.cri.runtime_cache import Snapshot
@@ -52,6 +53,7 @@ def sandbox(status: cri.PodSandboxStatus) -> Sandbox:
         ready=status.state == cri.SANDBOX_READY,
         created_at=seconds(status.created_at),
         ips=tuple(address for address in addresses if address),
+        handler=status.runtime_handler,
     )
 
 
@@ -73,6 +75,15 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),
         log_path=status.log_path,
     )
+
+
+def runtime_handler(handler: cri.RuntimeHandler) -> Object:
+    """An entry of a Node's `status.runtimeHandlers`."""
+    features = {
+        "recursiveReadOnlyMounts": handler.features.recursive_read_only_mounts,
+        "userNamespaces": handler.features.user_namespaces,
+    }
+    return {"name": handler.name, "features": features}
 
 
 def seconds(nanoseconds: int) -> float:

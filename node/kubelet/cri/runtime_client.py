@@ -52,6 +52,8 @@ class RuntimeConditions:
     """For people: why it is not ready."""
     capabilities: dict[str, Any]
     """What this node can do for a pod; empty if the runtime does not say."""
+    handlers: list[dict[str, Any]]
+    """As in a Node's `status.runtimeHandlers`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,6 +114,7 @@ class RuntimeClient:
             network_ready="NetworkReady" in states and states["NetworkReady"].status,
             message="; ".join(troubles),
             capabilities=_json_object(answer.info.get("capabilities", "")),
+            handlers=[cri_values.runtime_handler(each) for each in answer.runtime_handlers],
         )
 
     async def set_pod_cidrs(self, cidrs: Sequence[str]) -> None:
@@ -129,9 +132,9 @@ class RuntimeClient:
             if error.code is not grpc.StatusCode.UNIMPLEMENTED:
                 raise
 
-    async def run_sandbox(self, config: cri.PodSandboxConfig) -> str:
+    async def run_sandbox(self, config: cri.PodSandboxConfig, handler: str = "") -> str:
         """Make a sandbox; returns its id."""
-        request = cri.RunPodSandboxRequest(config=config)
+        request = cri.RunPodSandboxRequest(config=config, runtime_handler=handler)
         answer = await _checked(
             "RunPodSandbox", self._runtime.RunPodSandbox(request, timeout=60 + self._timeout)
         )

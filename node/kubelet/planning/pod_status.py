@@ -15,12 +15,15 @@ from collections.abc import Sequence
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
+from podling.node.isolation_levels import LEVELS, PROCESS
 from podling.node.kubelet.planning import container_states, pod_spec, restart_policy
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import PodPlan
 from podling.node.kubelet.planning.pod_view import PodView, StopReason
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 
+ISOLATED = "podling.io/Isolated"
+"""A condition whose reason is the pod's isolation level."""
 DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"
 
 
@@ -163,6 +166,8 @@ def _conditions(
         ("ContainersReady", containers),
         ("PodScheduled", (True, "", "")),
     ]
+    if (sandbox := view.runtime.sandbox) and sandbox.handler in LEVELS:
+        wanted.append((ISOLATED, (sandbox.handler != PROCESS, sandbox.handler.title(), "")))
     before = {entry["type"]: entry for entry in previous.get("conditions") or []}
     conditions, generation = [], meta.generation(view.pod)
     for kind, (holds, reason, message) in wanted:

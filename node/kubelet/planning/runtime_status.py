@@ -27,6 +27,8 @@ class Sandbox:
     ready: bool
     created_at: float = 0.0
     ips: tuple[str, ...] = ()
+    handler: str = ""
+    """Its runtime handler: with Podling's runtime, its isolation level."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,6 +34,11 @@ class Admissions:
             self.keep(pod)
         return rejection
 
+    async def runtime_handler(self, pod: Object) -> str:
+        """That of the pod's RuntimeClass; empty if it has none. Raises the client's errors."""
+        name = pod["spec"].get("runtimeClassName")
+        return (await self._client.get(kinds.RUNTIME_CLASS, name))["handler"] if name else ""
+
     def release(self, uid: str) -> None:
         """The pod needs nothing any more."""
         self._taken.pop(uid, None)

@@ -16,7 +16,13 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import container_config, environment, references
+from podling.node.kubelet.containers import (
+    container_config,
+    environment,
+    references,
+    security_context,
+    unsupported_fields,
+)
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.environment import EnvironmentInputs
 from podling.node.kubelet.containers.node_facts import NodeFacts, Recorder
@@ -143,34 +149,44 @@ class PodActions:
         """Make the sandbox and see it in the cache."""
         config = self._sandbox_config(pod, attempt)
         self._tools.logs.make(pod)
+        facts = self._tools.facts
         try:
-            sandbox_id = await self._tools.runtime.run_sandbox(config)
+            handler = await self._tools.admissions.runtime_handler(pod) or facts.default_level
+            sandbox_id = await self._tools.runtime.run_sandbox(config, handler)
             await self._tools.events.refresh(sandbox_id)
-        except RuntimeCallError as error:
+        except (RuntimeCallError, ApiError, TransportError) as error:
             message = f"Failed to create pod sandbox: {error}"
             self.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError("", Waiting("ContainerCreating", message)) from None
-        facts = self._tools.facts
-        resolves = facts.mounts_files and facts.dns.nameable
+        if fields := unsupported_fields.ignored(pod, facts.lacking(handler)):
+            self.event(
+                pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
+            )
+        resolves = facts.mounts_files_at(handler) and facts.dns.nameable
         if container_config.wants_cluster_dns(pod) and not resolves:
             self.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
-        if self._mountable(pod) is not pod:
+        if self._mountable(pod, handler) is not pod:
             self.event(pod, NORMAL, "ServiceAccountNotMounted", NO_TOKEN)
 
     async def start(
         self, pod: Object, start: Start, sandbox: Sandbox, pod_ips: tuple[str, ...]
     ) -> None:
         """Create and start a container, run its postStart hook, see it in the cache."""
-        pod = self._mountable(pod)
+        pod = self._mountable(pod, sandbox.handler)
         spec = pod_spec.container(pod, start.name)
         if spec is None:
             raise ActionFailedError(start.name, Waiting("CreateContainerError", "not in the spec"))
+        facts = self._tools.facts
+        if fields := unsupported_fields.refused(pod, spec, facts.lacking(sandbox.handler)):
+            message = unsupported_fields.message(fields, sandbox.handler)
+            raise self._failed(pod, spec, "CreateContainerConfigError", message)
         try:
             if start.replaces:
                 await self._tools.runtime.remove_container(start.replaces)
             sandbox_config = self._sandbox_config(pod, sandbox.attempt)
-            await self._image(pod, spec, sandbox_config)
-            config = await self._container_config(pod, spec, start.attempt, pod_ips)
+            image = await self._image(pod, spec, sandbox_config)
+            config = await self._container_config(pod, spec, start.attempt, sandbox, pod_ips)
+            security_context.complete(config.linux.security_context, image, facts.seccomp_directory)
             self._tools.logs.make(pod, start.name)
             container_id = await self._create(pod, spec, sandbox, config, sandbox_config)
             self._tools.logs.link(pod, start.name, container_id, config.log_path)
@@ -225,18 +241,19 @@ class PodActions:
         logs = str(self._tools.logs.of(pod))
         return container_config.sandbox(pod, attempt, logs, self._tools.facts.dns)
 
-    def _mountable(self, pod: Object) -> Object:
+    def _mountable(self, pod: Object, handler: str = "") -> Object:
         """The pod without what it got unasked, where the node cannot give it."""
-        return pod if self._tools.facts.mounts_files else pod_spec.without_api_access(pod)
+        mounts = self._tools.facts.mounts_files_at(handler)
+        return pod if mounts else pod_spec.without_api_access(pod)
 
     def _facts(self, pod_ips: tuple[str, ...]) -> PodFacts:
         facts = self._tools.facts
         return PodFacts(pod_ips, facts.host_ips, facts.allocatable)
 
-    async def _image(self, pod: Object, spec: Object, sandbox: cri.PodSandboxConfig) -> None:
+    async def _image(self, pod: Object, spec: Object, sandbox: cri.PodSandboxConfig) -> cri.Image:
         """Have the image, and see that it may run. Raises ActionFailedError."""
         if not spec.get("image"):
-            return
+            return cri.Image()
         name = spec["name"]
 
         def report(kind: str, reason: str, message: str) -> None:
@@ -247,11 +264,12 @@ class PodActions:
         except ImagePullError as error:
             waiting = Waiting(error.reason, str(error))
             raise ActionFailedError(name, waiting, pull=error.reason == "ErrImagePull") from None
-        if problem := container_config.breaks_non_root(pod, spec, image):
+        if problem := security_context.breaks_non_root(pod, spec, image):
             raise self._failed(pod, spec, "CreateContainerConfigError", problem)
+        return image
 
     async def _container_config(
-        self, pod: Object, spec: Object, attempt: int, pod_ips: tuple[str, ...]
+        self, pod: Object, spec: Object, attempt: int, sandbox: Sandbox, pod_ips: tuple[str, ...]
     ) -> cri.ContainerConfig:
         try:
             wanted = list(references.of_environment(spec))
@@ -263,7 +281,7 @@ class PodActions:
             )
             variables = environment.build(pod, spec, inputs)
             mounts = self._tools.volumes.mounts(pod, spec, variables)
-            if self._tools.facts.mounts_files:
+            if self._tools.facts.mounts_files_at(sandbox.handler):
                 mounts += self._tools.messages.mount(pod, spec, attempt)
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
             raise self._failed(pod, spec, "CreateContainerConfigError", str(error)) from None

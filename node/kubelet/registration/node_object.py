@@ -11,6 +11,7 @@ from podling.kube.objects import conditions, timestamps
 from podling.kube.objects.meta import Object
 
 HOSTNAME_LABEL = "kubernetes.io/hostname"
+ISOLATION_LABEL = "podling.io/isolation"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,9 @@ class NodeReport:
     """`name://version`."""
     version: str
     readiness: Readiness
+    runtime_handlers: Sequence[Object] = ()
+    isolation_level: str = ""
+    """Of pods without a RuntimeClass; empty if the runtime has no levels."""
 
 
 def capacity(machine: Machine, max_pods: int, given: Mapping[str, str]) -> dict[str, str]:
@@ -78,6 +82,7 @@ def labels(report: NodeReport) -> dict[str, str]:
         "kubernetes.io/arch": report.machine.architecture,
         "beta.kubernetes.io/os": report.machine.operating_system,
         "beta.kubernetes.io/arch": report.machine.architecture,
+        **({ISOLATION_LABEL: report.isolation_level} if report.isolation_level else {}),
     }
 
 
@@ -103,6 +108,8 @@ def status(report: NodeReport, previous: Object, now: float) -> Object:
             "systemUUID": machine.machine_id,
         },
     }
+    if report.runtime_handlers:
+        found["runtimeHandlers"] = list(report.runtime_handlers)
     if report.port:
         found["daemonEndpoints"] = {"kubeletEndpoint": {"Port": report.port}}
     return found

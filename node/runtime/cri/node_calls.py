@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 from importlib import metadata
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.cri import levels
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.shim_client import ShimClient
@@ -33,8 +34,9 @@ class NodeCalls:
     async def Status(self, request: cri.StatusRequest) -> cri.StatusResponse:
         """Verbose `info["capabilities"]` is JSON: `mount_namespace` (`root`, `user` or `none`),
         `mount_namespace_reason` (why `none`), `limits` (what is not enforced)."""
+        offered = levels.available(self._shim.capabilities)
         response = cri.StatusResponse(
-            runtime_handlers=[cri.RuntimeHandler(features=cri.RuntimeHandlerFeatures())],
+            runtime_handlers=[cri.RuntimeHandler(name=name) for name in ("", *offered)],
             features=cri.RuntimeFeatures(),
         )
         response.status.conditions.extend(
@@ -44,7 +46,7 @@ class NodeCalls:
             ]
         )
         if request.verbose:
-            found = {**self._shim.capabilities, "limits": UNENFORCED}
+            found = {**self._shim.capabilities, "levels": offered, "limits": UNENFORCED}
             response.info["capabilities"] = json.dumps(found)
         return response
 

@@ -20,6 +20,7 @@ from google.protobuf.message import DecodeError, Message
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import User
+from podling.node.isolation_levels import SANDBOXED
 from podling.node.runtime.cri import pod_files
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
 from podling.node.runtime.shim.process_files import damaged, read_json, write_json
@@ -72,6 +73,8 @@ class RecordFiles:
             "created_at": record.created_at,
             "addresses": list(record.addresses),
             "ready": record.ready,
+            "handler": record.handler,
+            "level": record.level,
         }
         write_json(self.folder(record.id) / "sandbox.json", values)
 
@@ -120,6 +123,8 @@ def _sandbox(path: Path) -> SandboxRecord:
             created_at=int(values["created_at"]),
             addresses=tuple(map(str, values["addresses"])),
             ready=bool(values["ready"]),
+            handler=str(values.get("handler", "")),
+            level=str(values.get("level", SANDBOXED)),
         )
     except (KeyError, TypeError, ValueError, DecodeError) as error:
         raise damaged(path, f"{type(error).__name__}: {error}") from None

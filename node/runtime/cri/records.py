@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import User
+from podling.node.isolation_levels import PROCESS
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +36,10 @@ class SandboxRecord:
     """The main one first; empty in the host's network and after the stop."""
     ready: bool = True
     """False from the stop on."""
+    handler: str = ""
+    """The runtime handler that was requested; empty: the default one."""
+    level: str = PROCESS
+    """The isolation level that the handler meant."""
 
     @property
     def host_network(self) -> bool:

@@ -130,7 +130,7 @@ class RuntimeServer:
             remover,
         )  # fmt: skip
         sandboxes = SandboxCalls(
-            table, self._network, containers, self._ids, remover, self._streaming
+            table, self._shim, self._network, containers, self._ids, remover, self._streaming
         )
         sandboxes.clean_up()
         calls = [

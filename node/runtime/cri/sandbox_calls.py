@@ -9,12 +9,14 @@ from pathlib import Path
 
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.cri import statuses
+from podling.node.isolation_levels import default_level
+from podling.node.runtime.cri import levels, statuses
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import SandboxRecord
+from podling.node.runtime.cri.shim_client import ShimClient
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.streaming_server import StreamingServer
@@ -31,6 +33,7 @@ class SandboxCalls:
     def __init__(
         self,
         table: PodTable,
+        shim: ShimClient,
         network: PodNetwork,
         containers: ContainerCalls,
         ids: IdSource,
@@ -39,6 +42,7 @@ class SandboxCalls:
     ) -> None:
         """`remover` deletes folders, which may be big, beside the event loop."""
         self._table = table
+        self._shim = shim
         self._network = network
         self._containers = containers
         self._ids = ids
@@ -63,6 +67,8 @@ class SandboxCalls:
             config=request.config,
             created_at=self._table.now(),
             addresses=(),
+            handler=request.runtime_handler,
+            level=self._level(request.runtime_handler),
         )
         if not record.host_network:
             try:
@@ -152,15 +158,19 @@ class SandboxCalls:
                 yield process.pid
                 yield from process_table.descendants(process.pid)
 
+    def _level(self, handler: str) -> str:
+        offered = levels.available(self._shim.capabilities)
+        if handler and handler not in offered:
+            raise CriError(
+                "invalid_argument",
+                f'no runtime handler "{handler}": this node offers {", ".join(offered)}',
+            )
+        return handler or default_level(offered)
+
     def _check(self, request: cri.RunPodSandboxRequest) -> None:
         metadata = request.config.metadata
         if not metadata.name or not metadata.uid:
             raise CriError("invalid_argument", "a pod sandbox needs metadata with name and uid")
-        if request.runtime_handler:
-            raise CriError(
-                "invalid_argument",
-                f'no runtime handler "{request.runtime_handler}": there is only the default one',
-            )
         for record in self._table.sandboxes():
             if record.config.metadata == metadata:
                 raise CriError(

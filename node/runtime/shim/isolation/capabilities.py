@@ -20,7 +20,7 @@ class Capabilities:
     """Why not, for people; empty if it can."""
 
     def to_json(self) -> dict[str, str]:
-        return asdict(self)
+        return {**asdict(self), "uid": str(os.getuid())}
 
 
 SWITCHED_OFF = Capabilities("none", "switched off by configuration")

@@ -1,0 +1,53 @@
+"""The isolation levels of Podling's runtime, and the features that a level can lack. Pure.
+
+CRI has no message for this. The levels are the runtime's handlers, and its verbose `Status` has
+`info["capabilities"]`, a JSON object whose `levels` maps each to the features that it lacks on this
+machine. A runtime that reports no levels, such as containerd, lacks nothing.
+"""
+
+import enum
+from collections.abc import Collection
+from typing import Final
+
+PROCESS: Final = "process"
+SANDBOXED: Final = "sandboxed"
+CONTAINER: Final = "container"
+LEVELS: Final = (PROCESS, SANDBOXED, CONTAINER)
+"""From the weakest to the strongest."""
+
+
+class Feature(enum.StrEnum):
+    """Something that a pod can ask for and a level can lack."""
+
+    NAMESPACES = enum.auto()
+    """Mount, PID, IPC and UTS namespaces."""
+    USER_IDS = enum.auto()
+    SUPPLEMENTAL_GROUPS = enum.auto()
+    PRIVILEGES = enum.auto()
+    """Privileged containers and added capabilities."""
+    MOUNT_PROPAGATION = enum.auto()
+    IPC_SYSCTLS = enum.auto()
+    NETWORK_NAMESPACE = enum.auto()
+    USER_NAMESPACE = enum.auto()
+    SECCOMP = enum.auto()
+    SECURITY_MODULES = enum.auto()
+    """AppArmor and SELinux."""
+
+
+MASKED_PATHS: Final = (
+    "/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys",
+    "/proc/latency_stats", "/proc/sched_debug", "/proc/scsi", "/proc/timer_list",
+    "/proc/timer_stats", "/sys/devices/virtual/powercap", "/sys/firmware",
+)  # fmt: skip
+READ_ONLY_PATHS: Final = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
+"""With MASKED_PATHS, what `procMount: Default` means."""
+
+
+def default_level(available: Collection[str]) -> str:
+    """The strongest of the `available` levels; empty if there is none."""
+    return next((level for level in reversed(LEVELS) if level in available), "")
+
+
+def sysctl_feature(name: str) -> Feature:
+    """What it takes to set this kernel parameter for one pod."""
+    return Feature.NETWORK_NAMESPACE if name.startswith("net") else Feature.IPC_SYSCTLS

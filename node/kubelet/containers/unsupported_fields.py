@@ -1,0 +1,75 @@
+"""The fields of a pod that its isolation level cannot apply. Pure.
+
+A field that promises safety is applied or the container is refused (`refused`). Any other field is
+applied or named in one Warning Event (`ignored`), so that usual manifests run without root.
+"""
+
+from collections.abc import Collection, Iterator
+
+from podling.kube.objects.meta import Object
+from podling.node.isolation_levels import Feature, sysctl_feature
+from podling.node.kubelet.containers import security_context
+from podling.node.kubelet.planning import pod_spec
+
+Row = tuple[Feature, str, object]
+"""The feature needed, the field's name for people, and a value that is true if the pod uses it."""
+
+
+def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
+    """The fields without which the pod runs at a level that lacks these features."""
+    rows = list(_pod_wishes(pod))
+    for spec in pod_spec.all_containers(pod):
+        rows += _container_wishes(pod, spec)
+    return _unsupported(rows, lacking)
+
+
+def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
+    """The fields that keep the container `spec` from running at such a level."""
+    context = security_context.effective(pod, spec)
+    rows: list[Row] = [
+        (Feature.NAMESPACES, "readOnlyRootFilesystem", context.get("readOnlyRootFilesystem")),
+        (Feature.NAMESPACES, "procMount: Default", context.get("procMount") == "Default"),
+        (Feature.USER_NAMESPACE, "hostUsers: false", pod["spec"].get("hostUsers") is False),
+        (Feature.SECCOMP, "seccompProfile", _profile(context, "seccomp") != "Unconfined"),
+        (Feature.SECURITY_MODULES, "appArmorProfile", _profile(context, "appArmor") == "Localhost"),
+    ]
+    return _unsupported(rows, lacking)
+
+
+def message(fields: list[str], handler: str) -> str:
+    """For the Event or the container's status."""
+    level = f' at isolation level "{handler}"' if handler else ""
+    return f"this node cannot apply{level}: {', '.join(fields)}"
+
+
+def _pod_wishes(pod: Object) -> Iterator[Row]:
+    spec = pod["spec"]
+    context = spec.get("securityContext") or {}
+    for name in ("hostname", "hostnameOverride", "setHostnameAsFQDN", "hostAliases", "dnsConfig"):
+        yield Feature.NAMESPACES, name, spec.get(name)
+    for name in ("supplementalGroups", "fsGroup"):
+        yield Feature.SUPPLEMENTAL_GROUPS, name, context.get(name)
+    for sysctl in context.get("sysctls") or ():
+        yield sysctl_feature(sysctl["name"]), f"sysctl {sysctl['name']}", True
+
+
+def _container_wishes(pod: Object, spec: Object) -> Iterator[Row]:
+    context = security_context.effective(pod, spec)
+    for name in ("runAsUser", "runAsGroup"):
+        yield Feature.USER_IDS, name, context.get(name) is not None
+    yield Feature.PRIVILEGES, "privileged", context.get("privileged")
+    yield Feature.PRIVILEGES, "capabilities.add", (context.get("capabilities") or {}).get("add")
+    yield Feature.SECURITY_MODULES, "seLinuxOptions", context.get("seLinuxOptions")
+    confined = _profile(context, "appArmor") == "RuntimeDefault"
+    yield Feature.SECURITY_MODULES, "appArmorProfile", confined
+    for mount in spec.get("volumeMounts") or ():
+        propagates = mount.get("mountPropagation") not in (None, "None")
+        yield Feature.MOUNT_PROPAGATION, "mountPropagation", propagates
+
+
+def _profile(context: Object, kind: str) -> str:
+    return str((context.get(f"{kind}Profile") or {}).get("type", "Unconfined"))
+
+
+def _unsupported(rows: list[Row], lacking: Collection[str]) -> list[str]:
+    return list(dict.fromkeys(name for feature, name, used in rows if used and feature in lacking))

@@ -1,0 +1,33 @@
+"""Which isolation levels this node offers, and what each of them lacks. Pure."""
+
+from collections.abc import Mapping
+
+from podling.node.isolation_levels import CONTAINER, LEVELS, PROCESS, Feature
+
+_OFFERED = {"none": LEVELS[:1], "user": LEVELS[:2], "root": LEVELS}
+"""By the way in which the shim can create namespaces."""
+
+
+def available(capabilities: Mapping[str, str]) -> dict[str, list[Feature]]:
+    """Level -> the features that it lacks; `capabilities` are the shim's."""
+    offered = _OFFERED[capabilities["mount_namespace"]]
+    return {level: _lacking(level, capabilities) for level in offered}
+
+
+def _lacking(level: str, capabilities: Mapping[str, str]) -> list[Feature]:
+    namespaces = level != PROCESS
+    root = capabilities["uid"] == "0"
+    administrator = capabilities["mount_namespace"] == "root"
+    present = {
+        Feature.NAMESPACES: namespaces,
+        Feature.USER_IDS: root or namespaces,
+        Feature.SUPPLEMENTAL_GROUPS: root,
+        Feature.PRIVILEGES: administrator,
+        Feature.MOUNT_PROPAGATION: False,
+        Feature.IPC_SYSCTLS: root and namespaces,
+        Feature.NETWORK_NAMESPACE: level == CONTAINER and "network_namespace" in capabilities,
+        Feature.USER_NAMESPACE: False,
+        Feature.SECCOMP: True,
+        Feature.SECURITY_MODULES: False,
+    }
+    return [feature for feature, found in present.items() if not found]
