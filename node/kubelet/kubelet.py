@@ -11,10 +11,7 @@ starts again finds its pods in the runtime and goes on with them.
 
 import asyncio
 import logging
-from collections.abc import Mapping
-from dataclasses import dataclass, field
 from ipaddress import ip_network
-from pathlib import Path
 from random import Random
 
 from prometheus_client import CollectorRegistry
@@ -29,9 +26,10 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers import service_environment
-from podling.node.kubelet.containers.container_config import DnsDefaults
 from podling.node.kubelet.containers.node_facts import NodeFacts
+from podling.node.kubelet.containers.pod_dns import DnsDefaults
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
@@ -40,7 +38,6 @@ from podling.node.kubelet.logs.container_logs import ContainerLogs
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.node_api import NodeApi, NodeApiConfig
-from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
 from podling.node.kubelet.pods.pod_actions import NodeTools
@@ -73,56 +70,6 @@ WATCHES = 4
 """Connections for watches of what pods mount; where there are more objects, they take turns."""
 BY_NAMESPACE = "kubelet/namespace"
 """Index of services."""
-
-
-@dataclass(frozen=True, slots=True)
-class KubeletConfig:
-    """The configuration of a kubelet. Times in seconds; defaults are upstream's."""
-
-    node_name: str
-    runtime_socket: str
-    """Path of the CRI socket."""
-    root_directory: Path
-    """Holds the pods' volumes."""
-    log_directory: Path
-    """Holds the pods' logs; what pods see at /var/log of their node."""
-    volume_directory: Path
-    """Holds the volumes of Podling's own drivers."""
-    server_certificate: Path
-    server_key: Path
-    client_authority: Path
-    """The CA that signs the client certificates for the node API."""
-    addresses: tuple[str, ...] = ()
-    """The node's own. Empty: the first address of each of its pod ranges."""
-    port: int = 10250
-    """Of the node API; 0: any free one."""
-    cluster_dns: tuple[str, ...] = ()
-    """The name servers of pods. Empty: the node's own addresses."""
-    cluster_dns_port: int = 53
-    """Where DNS listens elsewhere, no resolver file can name it: an Event at the pod says so."""
-    cluster_domain: str = "cluster.local"
-    api_port: int = 0
-    """Where pods find the Service `kubernetes`; 0: at the port that it says."""
-    labels: Mapping[str, str] = field(default_factory=dict)
-    provider_id: str = ""
-    """`spec.providerID` of a Node that is registered anew; empty: a controller may set it."""
-    capacity: Mapping[str, str] = field(default_factory=dict)
-    """Amounts that replace those of the machine, such as `cpu: "4"`."""
-    hidden_directory: Path | None = None
-    """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
-    max_pods: int = 110
-    version: str = "v1.37.0"
-    """kubeletVersion, as `kubectl get nodes` shows it."""
-    lease_duration: float = 40.0
-    lease_renew_interval: float = 10.0
-    status_interval: float = 300.0
-    """Between two reports in which nothing changed."""
-    crash_loop: DelayRange = DelayRange()  # noqa: RUF009 - frozen
-    settle_time: float = 1.0
-    """How long a container has to have run before it can be ready."""
-    relist_interval: float = 300.0
-    runtime_check_interval: float = 5.0
-    """Between two questions to the runtime whether it still works."""
 
 
 class Kubelet:
@@ -284,7 +231,11 @@ class Kubelet:
         self._facts.host_ips = self._config.addresses or first
         servers = self._config.cluster_dns or self._facts.host_ips
         self._facts.dns = DnsDefaults(
-            servers, self._config.cluster_domain, self._config.cluster_dns_port
+            servers,
+            self._config.cluster_domain,
+            self._config.cluster_dns_port,
+            node_resolver=machine.text_of(self._config.resolv_conf),
+            node_hosts=machine.text_of("/etc/hosts"),
         )
 
     async def _network_is_up(self) -> bool:

@@ -87,6 +87,13 @@ def _transition_errors(status: Object, before: Object, spec: Object) -> list[Fie
 
 
 def _may_restart(container: Object, spec: Object, exit_code: int) -> bool:
+    if any(
+        rule.get("action") == "RestartAllContainers"
+        for field in ("initContainers", "containers")
+        for other in spec.get(field) or ()
+        for rule in other.get("restartPolicyRules") or ()
+    ):
+        return True
     for rule in container.get("restartPolicyRules") or ():
         codes = rule.get("exitCodes") or {}
         if (exit_code in (codes.get("values") or ())) == (codes.get("operator") == "In"):

@@ -5,12 +5,12 @@ The labels are those that crictl and every other CRI tool look for.
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 from podling.kube.objects import meta, quantity
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import expansion, security_context
+from podling.node.kubelet.containers import expansion, pod_dns, security_context
+from podling.node.kubelet.containers.pod_dns import DnsDefaults
 from podling.node.kubelet.planning import container_hash, pod_spec
 
 POD_NAME = "io.kubernetes.pod.name"
@@ -21,75 +21,24 @@ SPEC_HASH = "io.kubernetes.container.hash"
 RESTART_COUNT = "io.kubernetes.container.restartCount"
 GRACE_PERIOD = "io.kubernetes.pod.terminationGracePeriod"
 
-SEARCH_LIMIT = 32
-"""Search domains that resolvers agree to read."""
-
-
-DNS_PORT = 53
-
-
-@dataclass(frozen=True, slots=True)
-class DnsDefaults:
-    """The cluster's name servers and its domain."""
-
-    servers: tuple[str, ...]
-    domain: str = "cluster.local"
-    port: int = DNS_PORT
-    """Where the servers listen. A resolver file can name no other port than 53 (resolv.conf(5))."""
-
-    @property
-    def nameable(self) -> bool:
-        """Whether a pod's resolver file can lead to them."""
-        return self.port == DNS_PORT
-
 
 def sandbox(
     pod: Object, attempt: int, log_directory: str, dns: DnsDefaults
 ) -> cri.PodSandboxConfig:
     """The configuration of the pod's sandbox; `log_directory` is absolute."""
-    spec = pod["spec"]
-    hostname = spec.get("hostname") or meta.name(pod)[:63].rstrip("-.")
     config = cri.PodSandboxConfig(
         metadata=cri.PodSandboxMetadata(
             name=meta.name(pod), uid=meta.uid(pod), namespace=meta.namespace(pod), attempt=attempt
         ),
-        hostname="" if pod_spec.uses_host_network(pod) else hostname,
+        hostname="" if pod_spec.uses_host_network(pod) else pod_dns.kernel_hostname(pod, dns),
         log_directory=log_directory,
-        dns_config=dns_config(pod, dns),
+        dns_config=pod_dns.resolver(pod, dns),
         labels={**meta.labels(pod), **_identity(pod)},
         annotations=dict(meta.annotations(pod)),
     )
     for container in pod_spec.all_containers(pod):
         config.port_mappings.extend(_port(port) for port in container.get("ports") or [])
     security_context.apply_to_sandbox(pod, config.linux)
-    return config
-
-
-def wants_cluster_dns(pod: Object) -> bool:
-    policy = pod["spec"].get("dnsPolicy", "ClusterFirst")
-    if policy == "ClusterFirst":
-        return not pod_spec.uses_host_network(pod)
-    return bool(policy == "ClusterFirstWithHostNet")
-
-
-def dns_config(pod: Object, dns: DnsDefaults) -> cri.DNSConfig:
-    """How the pod's lookups work; an empty configuration means the host's own."""
-    config = cri.DNSConfig()
-    if wants_cluster_dns(pod) and dns.nameable:
-        config.servers.extend(dns.servers)
-        config.searches.extend(
-            (f"{meta.namespace(pod)}.svc.{dns.domain}", f"svc.{dns.domain}", dns.domain)
-        )
-        config.options.append("ndots:5")
-    own = pod["spec"].get("dnsConfig") or {}
-    config.servers.extend(s for s in own.get("nameservers") or [] if s not in config.servers)
-    config.searches.extend(s for s in own.get("searches") or [] if s not in config.searches)
-    del config.searches[SEARCH_LIMIT:]
-    for option in own.get("options") or []:
-        for earlier in [o for o in config.options if o.partition(":")[0] == option["name"]]:
-            config.options.remove(earlier)
-        value = option.get("value")
-        config.options.append(f"{option['name']}:{value}" if value else option["name"])
     return config
 
 
@@ -123,6 +72,8 @@ def container(
         stdin_once=bool(spec.get("stdinOnce")),
         tty=bool(spec.get("tty")),
     )
+    if signal := (spec.get("lifecycle") or {}).get("stopSignal"):
+        config.stop_signal = cri.Signal.Value(signal.replace("+", "PLUS").replace("-", "MINUS"))
     _resources(spec, config.linux.resources)
     security_context.apply_to_container(pod, spec, config.linux.security_context)
     return config

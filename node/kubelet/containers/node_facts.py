@@ -6,7 +6,7 @@ from typing import Protocol
 
 from podling.kube.objects.meta import Object
 from podling.node.isolation_levels import Feature, default_level
-from podling.node.kubelet.containers.container_config import DnsDefaults
+from podling.node.kubelet.containers.pod_dns import DnsDefaults
 
 
 @dataclass(slots=True)

@@ -121,11 +121,9 @@ class ContainerLogs:
 
 def _waits(pod: Object, container: str) -> str:
     """Why the container waits, according to the last reported status; empty if it does not."""
-    status = pod.get("status", {})
-    for field_name in ("containerStatuses", "initContainerStatuses"):
-        for entry in status.get(field_name) or []:
-            if entry["name"] == container:
-                return str(entry.get("state", {}).get("waiting", {}).get("reason", ""))
+    for entry in pod_spec.container_statuses(pod):
+        if entry["name"] == container:
+            return str(entry.get("state", {}).get("waiting", {}).get("reason", ""))
     return ""
 
 

@@ -15,15 +15,17 @@ from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.runtime_status import Container
 
 
-def statuses(view: PodView, plan: PodPlan, runtime_name: str) -> tuple[list[Object], list[Object]]:
-    """The statuses of (main containers, init containers), in the order of the spec.
+def statuses(view: PodView, plan: PodPlan, runtime_name: str) -> dict[str, list[Object]]:
+    """The lists of container statuses by their field in the pod's status; empty ones are left out.
 
     `runtime_name` begins every container id: `podling://4f6e…`.
     """
     maker = _Maker(view, plan, runtime_name)
-    main = [maker.status(spec, init=False) for spec in pod_spec.containers(view.pod)]
-    init = [maker.status(spec, init=True) for spec in pod_spec.init_containers(view.pod)]
-    return main, init
+    return {
+        field: [maker.status(spec, init=kind == "initContainers") for spec in specs]
+        for kind, field in pod_spec.STATUSES.items()
+        if (specs := view.pod["spec"].get(kind))
+    }
 
 
 class _Maker:
@@ -52,9 +54,9 @@ class _Maker:
             "state": state,
             "lastState": last,
             "started": current.running and health.started,
-            "ready": current.ended and current.exit_code == 0
+            "ready": "terminated" in state and current.exit_code == 0
             if completed
-            else current.running and health.ready,
+            else current.running and health.ready and not self._is_ephemeral(spec),
         }
 
     def _states(
@@ -88,7 +90,10 @@ class _Maker:
         last: Object = {}
         state = _waiting(waiting or self._default(init=init))
         if recorded is not None:
-            over = self._plan.finished or self._view.stop_reason is not None
+            code = _end_of(recorded)["terminated"]["exitCode"]
+            again = init or pod_spec.restarts(self._view.pod, spec, code)
+            stopped = self._plan.finished or self._view.stop_reason is not None
+            over = stopped or not again or self._is_ephemeral(spec)
             state, last = (_end_of(recorded), {}) if over else (state, _end_of(recorded))
         return {
             "name": name,
@@ -101,6 +106,9 @@ class _Maker:
             "started": False,
             "ready": False,
         }
+
+    def _is_ephemeral(self, spec: Object) -> bool:
+        return spec in pod_spec.ephemeral_containers(self._view.pod)
 
     def _default(self, *, init: bool) -> Waiting:
         if init or pod_spec.init_containers(self._view.pod):

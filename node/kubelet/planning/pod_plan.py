@@ -2,13 +2,16 @@
 
 The order of a pod's life, each step taken when the one before is seen to be done:
 
-1. A pod that must stop: its containers are killed (main containers first, sidecars after them),
-   then its sandbox is stopped. Nothing else happens to it.
+1. A pod that must stop: its containers are killed (main containers first, then sidecars in reverse
+   order), then its sandbox is stopped. Nothing else happens to it.
 2. No ready sandbox: kill what runs in the old one, then make a new one.
 3. Init containers, one at a time, in order. A sidecar counts as done once it has started.
 4. Main containers, all of them; those that ended again, as the restart policy and the crash-loop
    delay allow. Containers that fail their liveness or startup probe, or whose image was changed,
    are killed; the next plan finds them ended and starts them again.
+
+Ephemeral containers start as soon as there is a sandbox, once. An exit that matches a rule
+RestartAllContainers kills the other containers and leads back to step 3, in the same sandbox.
 
 Worked example, restartPolicy Always, one container `app`:
 
@@ -26,12 +29,15 @@ from dataclasses import dataclass, field
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import container_hash, pod_spec, restart_policy
+from podling.node.kubelet.planning import container_hash, pod_spec
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.runtime_status import Container, Sandbox
 
 LOST_EXIT_CODE = 137
 """The status of a container that the runtime lost: its exit code is unknown."""
+RESTARTING_ALL = Waiting(
+    "RestartingAllContainers", "The container is removed because RestartAllContainers in place"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,9 +59,11 @@ class Kill:
     container_id: str
     name: str
     grace: int
-    """Seconds."""
+    """Seconds; 0: at once, without the hook."""
     message: str
     """For the Killing event."""
+    after: tuple[str, ...] = ()
+    """Ids of containers that end before this one gets SIGTERM, if they do within `grace`."""
 
 
 @dataclass(slots=True)
@@ -73,6 +81,8 @@ class PodPlan:
     stop_sandboxes: list[str] = field(default_factory=list)
     remove: list[str] = field(default_factory=list)
     """Ids of containers so old that no request can refer to them."""
+    remove_sandboxes: list[str] = field(default_factory=list)
+    """Ids of replaced sandboxes that have no containers left."""
     waiting: dict[str, Waiting] = field(default_factory=dict)
     """Why containers that should run are not being started, by name."""
     wake_after: float | None = None
@@ -96,40 +106,38 @@ def plan(view: PodView, now: float) -> PodPlan:
         _new_sandbox(view, now, result)
         return result
     _kill_in_other_sandboxes(view, sandbox, result)
-    if _init(view, sandbox, now, result):
+    used = {container.sandbox_id for container in view.runtime.containers}
+    result.remove_sandboxes = [old.id for old in view.runtime.sandboxes[1:] if old.id not in used]
+    if not _restarting_all(view, now, result) and _init(view, sandbox, now, result):
         _main(view, now, result)
+    _ephemeral(view, now, result)
     return result
 
 
 def _is_over(view: PodView) -> bool:
     """Whether its containers have ended so that the pod is Succeeded or Failed by itself."""
-    if _init_failed(view):
-        return True
-    policies = [(spec, pod_spec.policy(view.pod)) for spec in pod_spec.containers(view.pod)]
-    return all(_ended_for_good(view, spec["name"], policy) for spec, policy in policies)
+    return _init_failed(view) or all(
+        _ended_for_good(view, spec) for spec in pod_spec.containers(view.pod)
+    )
 
 
 def _init_failed(view: PodView) -> bool:
-    if pod_spec.policy(view.pod) != restart_policy.NEVER:
-        return False
     return any(
-        not pod_spec.is_sidecar(spec)
-        and _ended_for_good(view, spec["name"], restart_policy.NEVER)
-        and _exit_code(view, spec["name"]) != 0
+        _ended_for_good(view, spec) and _exit_code(view, spec["name"]) != 0
         for spec in pod_spec.init_containers(view.pod)
     )
 
 
-def _ended_for_good(view: PodView, name: str, policy: str) -> bool:
-    code = _exit_code(view, name)
-    return code is not None and not restart_policy.should_restart(policy, code)
+def _ended_for_good(view: PodView, spec: Object) -> bool:
+    code = _exit_code(view, spec["name"])
+    return code is not None and not pod_spec.restarts(view.pod, spec, code)
 
 
 def _exit_code(view: PodView, name: str) -> int | None:
     """How the newest container of this name ended; None if there is none or it has not ended."""
     container = view.runtime.newest(name)
     if container is not None:
-        return container.exit_code if container.ended else None
+        return container.exit_code if container.ended and not view.superseded(container) else None
     recorded = view.recorded(name)
     if recorded is None:
         return None
@@ -139,12 +147,13 @@ def _exit_code(view: PodView, name: str) -> int | None:
 
 def _stop(view: PodView, result: PodPlan) -> None:
     running = view.runtime.running
-    sidecars = {s["name"] for s in pod_spec.init_containers(view.pod) if pod_spec.is_sidecar(s)}
-    main = [container for container in running if container.name not in sidecars]
-    grace = pod_spec.grace_period(view.pod)
-    for container in main or running:
+    sidecars = [s["name"] for s in pod_spec.init_containers(view.pod) if pod_spec.is_sidecar(s)]
+    turns = Counter({name: turn for turn, name in enumerate(reversed(sidecars), 1)})
+    for container in sorted(running, key=lambda each: turns[each.name]):
         if container.id not in view.killing:
-            result.kill.append(_kill(container, grace, f"Stopping container {container.name}"))
+            name, message = container.name, f"Stopping container {container.name}"
+            after = tuple(each.id for each in running if turns[each.name] < turns[name])
+            result.kill.append(Kill(container.id, name, view.grace_period, message, after))
     if running or view.killing:
         return
     result.stop_sandboxes = [sandbox.id for sandbox in view.runtime.sandboxes if sandbox.ready]
@@ -174,20 +183,37 @@ def _kill_in_other_sandboxes(view: PodView, sandbox: Sandbox, result: PodPlan) -
             result.kill.append(_kill(container, pod_spec.SHORTEST_GRACE, message))
 
 
+def _restarting_all(view: PodView, now: float, result: PodPlan) -> bool:
+    """Plan what precedes a restart of all containers; whether none may start yet."""
+    trigger = view.restart_trigger
+    if trigger is None:
+        return False
+    for spec in pod_spec.all_containers(view.pod):
+        if view.runtime.newest(spec["name"]) and not view.current(spec["name"]):
+            result.waiting[spec["name"]] = RESTARTING_ALL
+    running = [container for container in view.runtime.running if view.superseded(container)]
+    for container in running:
+        if container.id not in view.killing:
+            result.kill.append(_kill(container, 0, f"Stopping container {container.name}"))
+    if running:
+        return True
+    return view.current(trigger.name) is None and _backs_off(view, trigger, now, result)
+
+
 def _init(view: PodView, sandbox: Sandbox, now: float, result: PodPlan) -> bool:
     """Plan the init containers; whether the main containers may run.
 
     They run again in every new sandbox, but not beside main containers that run in this one.
     """
     main_begun = any(
-        container.sandbox_id == sandbox.id
+        container.sandbox_id == sandbox.id and not view.superseded(container)
         for spec in pod_spec.containers(view.pod)
         for container in view.runtime.of(spec["name"])
     )
     for spec in pod_spec.init_containers(view.pod):
-        current = next(
-            (c for c in view.runtime.of(spec["name"]) if c.sandbox_id == sandbox.id), None
-        )
+        current = view.current(spec["name"])
+        if current is not None and current.sandbox_id != sandbox.id:
+            current = None
         if pod_spec.is_sidecar(spec):
             _advance(view, spec, current, now, result)
             done = current is not None and current.running and view.health_of(current).started
@@ -202,7 +228,14 @@ def _init(view: PodView, sandbox: Sandbox, now: float, result: PodPlan) -> bool:
 
 def _main(view: PodView, now: float, result: PodPlan) -> None:
     for spec in pod_spec.containers(view.pod):
-        _advance(view, spec, view.runtime.newest(spec["name"]), now, result)
+        if not _ended_for_good(view, spec):
+            _advance(view, spec, view.current(spec["name"]), now, result)
+
+
+def _ephemeral(view: PodView, now: float, result: PodPlan) -> None:
+    for spec in pod_spec.ephemeral_containers(view.pod):
+        if _exit_code(view, spec["name"]) is None:
+            _advance(view, spec, view.current(spec["name"]), now, result)
 
 
 def _advance(
@@ -212,7 +245,10 @@ def _advance(
     if current is not None and current.running:
         _check_running(view, spec, current, result)
     elif current is not None and current.ended:
-        _restart(view, spec, current, now, result)
+        if not _backs_off(view, current, now, result) and not _held(
+            view, spec["name"], now, result
+        ):
+            result.start.append(Start(spec["name"], current.attempt + 1, restart=True))
     elif not _held(view, spec["name"], now, result):
         replaces = current.id if current is not None else ""
         attempt = current.attempt if current is not None else _next_attempt(view, spec["name"])
@@ -241,20 +277,23 @@ def _check_running(view: PodView, spec: Object, current: Container, result: PodP
         result.kill.append(_kill(current, grace, message))
 
 
-def _restart(view: PodView, spec: Object, current: Container, now: float, result: PodPlan) -> None:
+def _backs_off(view: PodView, current: Container, now: float, result: PodPlan) -> bool:
+    """Whether a container that has ended must wait out its crash-loop delay."""
     name = current.name
-    policy = pod_spec.policy_of(view.pod, spec)
-    if not restart_policy.should_restart(policy, current.exit_code):
-        return
     delay = view.history.delay(name, current.finished_at)
     remaining = current.finished_at + delay - now
     if remaining > 0:
         pod = f"{meta.name(view.pod)}_{meta.namespace(view.pod)}({meta.uid(view.pod)})"
-        message = f"back-off {delay:g}s restarting failed container={name} pod={pod}"
+        message = f"back-off {_duration(delay)} restarting failed container={name} pod={pod}"
         result.waiting[name] = Waiting("CrashLoopBackOff", message)
         result.wake(remaining)
-    elif not _held(view, name, now, result):
-        result.start.append(Start(name, current.attempt + 1, restart=True))
+    return remaining > 0
+
+
+def _duration(seconds: float) -> str:
+    """As Go prints it: `40s`, `5m0s`."""
+    minutes, rest = divmod(seconds, 60)
+    return f"{minutes:g}m{rest:g}s" if minutes else f"{rest:g}s"
 
 
 def _held(view: PodView, name: str, now: float, result: PodPlan) -> bool:
@@ -274,6 +313,6 @@ def _leftovers(view: PodView) -> list[str]:
     old = []
     for container in view.runtime.containers:
         seen[container.name] += 1
-        if seen[container.name] > 2 and container.ended:
+        if seen[container.name] > 2 and container.ended and container is not view.restart_trigger:
             old.append(container.id)
     return old

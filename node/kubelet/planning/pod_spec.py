@@ -12,6 +12,14 @@ API_ACCESS = "kube-api-access-"
 """Begins the name of the volume with the pod's token, which the API server adds."""
 SHORTEST_GRACE = 1
 """Seconds: even a pod deleted by force gets this long, so that its processes get SIGTERM."""
+FORCED_GRACE = 2
+"""Seconds, at most, for the containers of a pod that is no longer in the API."""
+STATUSES = {
+    "initContainers": "initContainerStatuses",
+    "containers": "containerStatuses",
+    "ephemeralContainers": "ephemeralContainerStatuses",
+}
+"""The lists of containers in a spec, each with its list in the status."""
 
 
 def containers(pod: Object) -> list[Object]:
@@ -24,14 +32,35 @@ def init_containers(pod: Object) -> list[Object]:
     return found
 
 
+def ephemeral_containers(pod: Object) -> list[Object]:
+    found: list[Object] = pod.get("spec", {}).get("ephemeralContainers") or []
+    return found
+
+
 def all_containers(pod: Object) -> Iterator[Object]:
-    """Init containers first, in the order in which they start."""
+    """Init containers first, in the order in which they start; no ephemeral ones."""
     yield from init_containers(pod)
     yield from containers(pod)
 
 
 def container(pod: Object, name: str) -> Object | None:
-    return next((spec for spec in all_containers(pod) if spec["name"] == name), None)
+    specs = (*all_containers(pod), *ephemeral_containers(pod))
+    return next((spec for spec in specs if spec["name"] == name), None)
+
+
+def field_path(pod: Object, name: str) -> str:
+    """How an Event names a container, such as `spec.initContainers{setup}`; empty if unknown."""
+    for field in STATUSES:
+        if any(spec["name"] == name for spec in pod["spec"].get(field) or ()):
+            return f"spec.{field}{{{name}}}"
+    return ""
+
+
+def container_statuses(pod: Object) -> Iterator[Object]:
+    """Of all its containers, as last reported."""
+    status = pod.get("status", {})
+    for field in STATUSES.values():
+        yield from status.get(field) or ()
 
 
 def policy(pod: Object) -> str:
@@ -45,17 +74,16 @@ def is_sidecar(spec: Object) -> bool:
     return spec.get("restartPolicy") == restart_policy.ALWAYS
 
 
-def policy_of(pod: Object, spec: Object) -> str:
-    """The restart policy of one container.
+def restarts(pod: Object, spec: Object, exit_code: int) -> bool:
+    """Whether a container that exited runs again: by its rules, its own policy, or the pod's.
 
-    An init container of a pod that restarts always is started again only when it failed.
+    An init container that has succeeded is done, unless it is a sidecar.
     """
-    if is_sidecar(spec):
-        return restart_policy.ALWAYS
-    of_pod = policy(pod)
-    if of_pod == restart_policy.ALWAYS and spec in init_containers(pod):
-        return restart_policy.ON_FAILURE
-    return of_pod
+    if exit_code == 0 and not is_sidecar(spec) and spec in init_containers(pod):
+        return False
+    if restart_policy.rule_action(spec, exit_code):
+        return True
+    return restart_policy.should_restart(spec.get("restartPolicy") or policy(pod), exit_code)
 
 
 def grace_period(pod: Object) -> int:
@@ -75,7 +103,7 @@ def without_api_access(pod: Object) -> Object:
     if len(kept) == len(volumes):
         return pod
     spec = {**pod["spec"], "volumes": kept}
-    for field in ("initContainers", "containers"):
+    for field in STATUSES:
         if field in spec:
             spec[field] = [_without_api_access(container) for container in spec[field]]
     return {**pod, "spec": spec}

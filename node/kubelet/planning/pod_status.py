@@ -10,13 +10,13 @@ Phase, from the states of the containers (Kubernetes documentation, "Pod Lifecyc
 Only what the kubelet owns is in the result: `qosClass` and other parties' conditions are not.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
 from podling.node.isolation_levels import LEVELS, PROCESS
-from podling.node.kubelet.planning import container_states, pod_spec, restart_policy
+from podling.node.kubelet.planning import container_states, pod_spec
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import PodPlan
 from podling.node.kubelet.planning.pod_view import PodView, StopReason
@@ -41,20 +41,21 @@ def compute(
         return _rejected(view.rejection, previous, now)
     if previous.get("phase") in pod_spec.TERMINAL and not previous.get("containerStatuses"):
         return previous  # It was over before any of its containers was begun.
-    main, init = container_states.statuses(view, plan, runtime_name)
+    lists = container_states.statuses(view, plan, runtime_name)
+    main, init = lists.get("containerStatuses", []), lists.get("initContainerStatuses", [])
     phase = _phase(view, plan, main, init)
     status: Object = {
         "phase": phase,
         "startTime": previous.get("startTime") or format_time(now),
-        "containerStatuses": main,
+        **lists,
         "conditions": _conditions(view, phase, main, init, previous, now),
     }
     if generation := meta.generation(view.pod):
         status["observedGeneration"] = generation
-    if init:
-        status["initContainerStatuses"] = init
     if view.stop_reason is StopReason.DEADLINE:
         status |= {"reason": "DeadlineExceeded", "message": DEADLINE_MESSAGE}
+    elif view.eviction is not None and plan.finished:
+        status |= {"reason": view.eviction.reason, "message": view.eviction.message}
     elif phase == "Failed":
         status |= {key: previous[key] for key in ("reason", "message") if previous.get(key)}
     _addresses(status, "hostIP", "hostIPs", host_ips)
@@ -103,6 +104,9 @@ def _phase(view: PodView, plan: PodPlan, main: list[Object], init: list[Object])
         return str(view.pod["status"]["phase"])
     if view.stop_reason is StopReason.DEADLINE:
         return "Failed"
+    if view.eviction is not None:
+        # Not before its containers have ended: the scheduler gives its resources away.
+        return "Failed" if plan.finished else "Running" if _all_ran(main) else "Pending"
     if plan.finished:
         return "Succeeded" if all(_exit_code(status) == 0 for status in main) else "Failed"
     if _init_phase(view, init) is not None and not _ran(main):
@@ -111,9 +115,9 @@ def _phase(view: PodView, plan: PodPlan, main: list[Object], init: list[Object])
         return "Pending"
     if any("running" in status["state"] for status in main):
         return "Running"
-    policy = pod_spec.policy(view.pod)
     codes = [_exit_code(status) for status in main]
-    if any(code is None or restart_policy.should_restart(policy, code) for code in codes):
+    ends = zip(pod_spec.containers(view.pod), codes, strict=True)
+    if any(code is None or pod_spec.restarts(view.pod, spec, code) for spec, code in ends):
         return "Running"
     return "Failed" if any(codes) else "Succeeded"
 
@@ -124,9 +128,8 @@ def _init_phase(view: PodView, init: list[Object]) -> str | None:
     for spec, status in zip(specs, init, strict=True):
         if _init_done(spec, status):
             continue
-        failed = "terminated" in status["state"]
-        never = pod_spec.policy(view.pod) == restart_policy.NEVER
-        return "Failed" if failed and never and not pod_spec.is_sidecar(spec) else "Pending"
+        code = _exit_code(status)
+        return "Pending" if code is None or pod_spec.restarts(view.pod, spec, code) else "Failed"
     return None
 
 
@@ -165,6 +168,7 @@ def _conditions(
         ("Ready", _ready(view, containers)),
         ("ContainersReady", containers),
         ("PodScheduled", (True, "", "")),
+        *_occasional_conditions(view),
     ]
     if (sandbox := view.runtime.sandbox) and sandbox.handler in LEVELS:
         wanted.append((ISOLATED, (sandbox.handler != PROCESS, sandbox.handler.title(), "")))
@@ -188,6 +192,15 @@ def _conditions(
 
 Verdict = tuple[bool, str, str]
 """Whether a condition holds; reason and message if it does not."""
+
+
+def _occasional_conditions(view: PodView) -> Iterator[tuple[str, Verdict]]:
+    if view.eviction is not None and view.eviction.disruption:
+        yield "DisruptionTarget", (True, "TerminationByKubelet", view.eviction.message)
+    if view.restart_trigger is not None:
+        killing = any(view.superseded(container) for container in view.runtime.running)
+        started = True, "RestartAllContainersStarted", "container exited with restart policy rule"
+        yield "AllContainersRestarting", started if killing else (False, "", "")
 
 
 def _initialized(view: PodView, phase: str, main: list[Object], init: list[Object]) -> Verdict:
@@ -228,15 +241,14 @@ def _ready(view: PodView, containers: Verdict) -> Verdict:
         entry["type"]: entry.get("status")
         for entry in view.pod.get("status", {}).get("conditions") or []
     }
-    for gate in view.pod["spec"].get("readinessGates") or []:
-        kind = gate["conditionType"]
-        if kind not in have:
-            text = f'corresponding condition of pod readiness gate "{kind}" does not exist.'
-            return False, "ReadinessGatesNotReady", text
-        if have[kind] != "True":
-            text = f'the status of pod readiness gate "{kind}" is not "True", but {have[kind]}'
-            return False, "ReadinessGatesNotReady", text
-    return True, "", ""
+    closed = [
+        f'the status of pod readiness gate "{kind}" is not "True", but {have[kind]}'
+        if kind in have
+        else f'corresponding condition of pod readiness gate "{kind}" does not exist.'
+        for gate in view.pod["spec"].get("readinessGates") or []
+        if have.get(kind := gate["conditionType"]) != "True"
+    ]
+    return (False, "ReadinessGatesNotReady", ", ".join(closed)) if closed else (True, "", "")
 
 
 def describe(pod: Object) -> str:

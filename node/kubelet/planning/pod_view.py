@@ -3,10 +3,11 @@
 import enum
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning import pod_spec, restart_policy, static_pod
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.restart_policy import RestartHistory
 from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
@@ -40,6 +41,18 @@ class Health:
     """`liveness` or `startup`: the probe that condemned the container; empty: none."""
 
 
+@dataclass(frozen=True, slots=True)
+class Eviction:
+    """Why the node terminates a pod that it had admitted: `status.reason` and `status.message`."""
+
+    reason: str
+    message: str
+    grace: int | None = None
+    """Seconds that its containers get at most; None: the pod's own grace period."""
+    disruption: bool = True
+    """The pod is not at fault, so it gets the condition DisruptionTarget."""
+
+
 class StopReason(enum.Enum):
     """Why a pod is being stopped, whatever the state of its containers."""
 
@@ -47,13 +60,15 @@ class StopReason(enum.Enum):
     """It is being deleted in the API, or is no longer there."""
     REJECTED = "rejected"
     """This node does not take it."""
+    EVICTED = "evicted"
+    """This node is short of a resource, or shuts down."""
     DEADLINE = "deadline"
     """spec.activeDeadlineSeconds has passed."""
     TERMINAL = "terminal"
     """The API already says Succeeded or Failed: nothing may run (again)."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class PodView:
     """One pod: its desired and its current state."""
 
@@ -72,6 +87,7 @@ class PodView:
     deadline_passed: bool = False
     rejection: Rejection | None = None
     """Why the node does not take the pod."""
+    eviction: Eviction | None = None
 
     @property
     def stop_reason(self) -> StopReason | None:
@@ -81,7 +97,39 @@ class PodView:
             return StopReason.REJECTED
         if pod_spec.is_terminal(self.pod):
             return StopReason.TERMINAL
+        if self.eviction is not None:
+            return StopReason.EVICTED
         return StopReason.DEADLINE if self.deadline_passed else None
+
+    @property
+    def grace_period(self) -> int:
+        """Seconds between SIGTERM and SIGKILL, as things stand."""
+        limits = [pod_spec.grace_period(self.pod)]
+        if self.gone and not static_pod.is_static(self.pod):
+            limits.append(pod_spec.FORCED_GRACE)
+        if self.eviction is not None and self.eviction.grace is not None:
+            limits.append(max(pod_spec.SHORTEST_GRACE, self.eviction.grace))
+        return min(limits)
+
+    @cached_property
+    def restart_trigger(self) -> Container | None:
+        """The container whose exit last matched a rule RestartAllContainers, if any did."""
+        if self.stop_reason is not None:
+            return None
+        triggers = [each for each in self.runtime.containers if self._restarts_all(each)]
+        return max(triggers, key=lambda each: each.finished_at, default=None)
+
+    def superseded(self, container: Container) -> bool:
+        """Whether it is from before the last restart of all containers, and so counts no more."""
+        trigger = self.restart_trigger
+        if trigger is None or container.created_at > trigger.finished_at:
+            return False
+        return any(spec["name"] == container.name for spec in pod_spec.all_containers(self.pod))
+
+    def current(self, name: str) -> Container | None:
+        """The newest container of this name, unless it is superseded."""
+        newest = self.runtime.newest(name)
+        return None if newest is None or self.superseded(newest) else newest
 
     def health_of(self, container: Container) -> Health:
         return self.health.get(container.id, UNKNOWN_HEALTH)
@@ -91,13 +139,25 @@ class PodView:
 
         A runtime that holds no such container has lost it: the machine was switched off.
         """
-        status = self.pod.get("status", {})
-        for field_name in ("containerStatuses", "initContainerStatuses"):
-            for entry in status.get(field_name) or []:
-                if entry["name"] == name and entry.get("containerID"):
-                    found: Object = entry
-                    return found
+        for entry in pod_spec.container_statuses(self.pod):
+            if entry["name"] == name and entry.get("containerID"):
+                return entry
         return None
+
+    def _restarts_all(self, container: Container) -> bool:
+        if not container.ended:
+            return False
+        spec = pod_spec.container(self.pod, container.name) or {}
+        if restart_policy.rule_action(spec, container.exit_code) != restart_policy.RESTART_ALL:
+            return False
+        # A sidecar that is stopped because the pod has completed restarts nothing.
+        return spec in pod_spec.containers(self.pod) or not all(
+            (main := self.runtime.newest(each["name"]))
+            and main.ended
+            and container.created_at < main.finished_at < container.finished_at
+            and not pod_spec.restarts(self.pod, each, main.exit_code)
+            for each in pod_spec.containers(self.pod)
+        )
 
 
 UNKNOWN_HEALTH = Health(started=False, ready=False)

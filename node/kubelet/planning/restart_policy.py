@@ -12,9 +12,21 @@ restarts".
 
 from dataclasses import dataclass, field
 
+from podling.kube.objects.meta import Object
+
 ALWAYS = "Always"
 ON_FAILURE = "OnFailure"
 NEVER = "Never"
+RESTART_ALL = "RestartAllContainers"
+
+
+def rule_action(spec: Object, exit_code: int) -> str:
+    """The action of the first of a container's `restartPolicyRules` that matches; else empty."""
+    for rule in spec.get("restartPolicyRules") or ():
+        codes = rule.get("exitCodes") or {}
+        if (exit_code in (codes.get("values") or ())) == (codes.get("operator") == "In"):
+            return str(rule["action"])
+    return ""
 
 
 def should_restart(policy: str, exit_code: int) -> bool:

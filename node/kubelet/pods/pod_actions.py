@@ -6,7 +6,7 @@ which has the reason for the state `waiting`.
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,6 +19,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
     container_config,
     environment,
+    pod_dns,
     references,
     security_context,
     unsupported_fields,
@@ -26,6 +27,7 @@ from podling.node.kubelet.containers import (
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.environment import EnvironmentInputs
 from podling.node.kubelet.containers.node_facts import NodeFacts, Recorder
+from podling.node.kubelet.containers.pod_dns import HostnameError
 from podling.node.kubelet.containers.references import MissingReferenceError
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
@@ -35,7 +37,7 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import Kill, Start
 from podling.node.kubelet.planning.pod_view import Waiting
-from podling.node.kubelet.planning.runtime_status import Sandbox
+from podling.node.kubelet.planning.runtime_status import PodRuntime, Sandbox
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller, ImagePullError
 from podling.node.kubelet.probes.prober import Prober, Target
@@ -50,7 +52,7 @@ log = logging.getLogger(__name__)
 NORMAL = "Normal"
 WARNING = "Warning"
 HOOK_MARGIN = 2.0
-"""Seconds that are left for SIGTERM when a preStop hook used up the grace period."""
+"""Seconds that are left for SIGTERM when a hook or other containers used up the grace period."""
 NO_RESOLVER = (
     "this node cannot give the pod a /etc/resolv.conf that leads to cluster DNS, so names are "
     "looked up as on the host; the variables NAME_SERVICE_HOST and NAME_SERVICE_PORT lead to "
@@ -67,12 +69,11 @@ POST_START_LIMIT = 600.0
 class ActionFailedError(Exception):
     """A step did not work; the pod waits and it is tried again."""
 
-    def __init__(self, container: str, waiting: Waiting, *, pull: bool = False) -> None:
-        """`container`: empty if the whole pod waits. `pull`: fetching an image failed."""
+    def __init__(self, container: str, waiting: Waiting) -> None:
+        """`container`: empty if the whole pod waits."""
         super().__init__(f"{waiting.reason}: {waiting.message}")
         self.container = container
         self.waiting = waiting
-        self.pull = pull
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,10 +110,7 @@ class PodActions:
         self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""
     ) -> None:
         """Record an Event about the pod, or about one of its containers."""
-        path = ""
-        if container:
-            init = any(spec["name"] == container for spec in pod_spec.init_containers(pod))
-            path = f"spec.{'initContainers' if init else 'containers'}{{{container}}}"
+        path = pod_spec.field_path(pod, container) if container else ""
         self._tools.recorder.event(pod, kind, reason, message, field_path=path)
 
     async def admit(self, pod: Object) -> Rejection | None:
@@ -147,14 +145,14 @@ class PodActions:
 
     async def create_sandbox(self, pod: Object, attempt: int) -> None:
         """Make the sandbox and see it in the cache."""
-        config = self._sandbox_config(pod, attempt)
-        self._tools.logs.make(pod)
         facts = self._tools.facts
         try:
+            config = self._sandbox_config(pod, attempt)
+            self._tools.logs.make(pod)
             handler = await self._tools.admissions.runtime_handler(pod) or facts.default_level
             sandbox_id = await self._tools.runtime.run_sandbox(config, handler)
             await self._tools.events.refresh(sandbox_id)
-        except (RuntimeCallError, ApiError, TransportError) as error:
+        except (RuntimeCallError, ApiError, TransportError, OSError, HostnameError) as error:
             message = f"Failed to create pod sandbox: {error}"
             self.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError("", Waiting("ContainerCreating", message)) from None
@@ -163,15 +161,16 @@ class PodActions:
                 pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
             )
         resolves = facts.mounts_files_at(handler) and facts.dns.nameable
-        if container_config.wants_cluster_dns(pod) and not resolves:
+        if pod_dns.wants_cluster_dns(pod) and not resolves:
             self.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
         if self._mountable(pod, handler) is not pod:
             self.event(pod, NORMAL, "ServiceAccountNotMounted", NO_TOKEN)
 
     async def start(
-        self, pod: Object, start: Start, sandbox: Sandbox, pod_ips: tuple[str, ...]
+        self, pod: Object, start: Start, runtime: PodRuntime, pod_ips: tuple[str, ...]
     ) -> None:
         """Create and start a container, run its postStart hook, see it in the cache."""
+        sandbox = runtime.sandboxes[0]
         pod = self._mountable(pod, sandbox.handler)
         spec = pod_spec.container(pod, start.name)
         if spec is None:
@@ -187,21 +186,34 @@ class PodActions:
             image = await self._image(pod, spec, sandbox_config)
             config = await self._container_config(pod, spec, start.attempt, sandbox, pod_ips)
             security_context.complete(config.linux.security_context, image, facts.seccomp_directory)
+            self._join_target(pod, spec, runtime, config)
             self._tools.logs.make(pod, start.name)
             container_id = await self._create(pod, spec, sandbox, config, sandbox_config)
             self._tools.logs.link(pod, start.name, container_id, config.log_path)
             await self._start(pod, spec, container_id)
             await self._post_start(pod, spec, container_id, pod_ips)
+        except OSError as error:
+            raise self._failed(pod, spec, "CreateContainerConfigError", str(error)) from None
         finally:
             await self._look(sandbox.id)
 
-    async def kill(self, pod: Object, kill: Kill, sandbox_id: str, address: str) -> None:
-        """preStop hook, SIGTERM, SIGKILL; returns when the container has ended."""
+    async def kill(
+        self,
+        pod: Object,
+        kill: Kill,
+        sandbox_id: str,
+        address: str,
+        earlier: Sequence[asyncio.Task[None]],
+    ) -> None:
+        """preStop hook, SIGTERM, SIGKILL; returns when the container has ended.
+
+        `earlier`: the kills that SIGTERM waits for.
+        """
         self.event(pod, NORMAL, "Killing", kill.message, container=kill.name)
         loop = asyncio.get_running_loop()
         began = loop.time()
         spec = pod_spec.container(pod, kill.name) or {"name": kill.name}
-        hook = (spec.get("lifecycle") or {}).get("preStop")
+        hook = (spec.get("lifecycle") or {}).get("preStop") if kill.grace else None
         if hook:
             target = Target(kill.container_id, spec, address)
             answer = await self._tools.prober.ask(hook, target, kill.grace)
@@ -209,7 +221,9 @@ class PodActions:
                 self.event(
                     pod, WARNING, "FailedPreStopHook", f"PreStopHook failed: {answer.output}"
                 )
-        least = HOOK_MARGIN if hook else 0.0
+        if earlier:
+            await asyncio.wait(earlier, timeout=max(0.0, kill.grace - (loop.time() - began)))
+        least = HOOK_MARGIN if hook or earlier else 0.0
         grace = max(least, kill.grace - (loop.time() - began))
         try:
             await self._tools.runtime.stop_container(kill.container_id, grace)
@@ -229,11 +243,14 @@ class PodActions:
         if log_path:
             self._tools.logs.remove(Path(log_path))
 
-    async def clean_up(self, pod: Object, sandbox_ids: list[str]) -> None:
-        """Remove everything that is left of a pod that is gone."""
+    async def remove_sandboxes(self, sandbox_ids: list[str]) -> None:
         for sandbox_id in sandbox_ids:
             await self._tools.runtime.remove_sandbox(sandbox_id)
             await self._tools.events.refresh(sandbox_id)
+
+    async def clean_up(self, pod: Object, sandbox_ids: list[str]) -> None:
+        """Remove everything that is left of a pod that is gone."""
+        await self.remove_sandboxes(sandbox_ids)
         self._tools.volumes.tear_down(meta.uid(pod))
         self._tools.logs.remove_pod(pod)
 
@@ -263,7 +280,7 @@ class PodActions:
             image = await self._tools.images.ensure(pod, spec, sandbox, report)
         except ImagePullError as error:
             waiting = Waiting(error.reason, str(error))
-            raise ActionFailedError(name, waiting, pull=error.reason == "ErrImagePull") from None
+            raise ActionFailedError(name, waiting) from None
         if problem := security_context.breaks_non_root(pod, spec, image):
             raise self._failed(pod, spec, "CreateContainerConfigError", problem)
         return image
@@ -283,9 +300,25 @@ class PodActions:
             mounts = self._tools.volumes.mounts(pod, spec, variables)
             if self._tools.facts.mounts_files_at(sandbox.handler):
                 mounts += self._tools.messages.mount(pod, spec, attempt)
+                hosts = pod_dns.hosts_file(pod, pod_ips, self._tools.facts.dns)
+                mounts += self._tools.volumes.hosts_mount(pod, spec, hosts)
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
             raise self._failed(pod, spec, "CreateContainerConfigError", str(error)) from None
         return container_config.container(pod, spec, attempt, variables, mounts)
+
+    def _join_target(
+        self, pod: Object, spec: Object, runtime: PodRuntime, config: cri.ContainerConfig
+    ) -> None:
+        """An ephemeral container sees the processes of the container that it is to debug."""
+        name = spec.get("targetContainerName")
+        if not name:
+            return
+        target = runtime.newest(name)
+        if target is None or not target.running:
+            text = f"unable to find target container {name}"
+            raise self._failed(pod, spec, "CreateContainerConfigError", text)
+        options = config.linux.security_context.namespace_options
+        options.pid, options.target_id = cri.TARGET, target.id
 
     async def _create(
         self,
@@ -346,8 +379,7 @@ class PodActions:
 
     def _failed(self, pod: Object, spec: Object, reason: str, text: str) -> ActionFailedError:
         self.event(pod, WARNING, "Failed", f"Error: {text}", container=spec["name"])
-        pull = reason == "ErrImagePull"
-        return ActionFailedError(spec["name"], Waiting(reason, text), pull=pull)
+        return ActionFailedError(spec["name"], Waiting(reason, text))
 
     async def _look(self, sandbox_id: str) -> None:
         """See what a call did. A runtime that does not answer will be listed when it is back."""

@@ -16,6 +16,7 @@ import logging
 import math
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from podling.aiokit.earliest_timer import EarliestTimer
@@ -25,12 +26,13 @@ from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import references
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
-from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status
+from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status, static_pod
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import Kill, PodPlan, Start
-from podling.node.kubelet.planning.pod_view import Hold, PodView, StopReason, Waiting
+from podling.node.kubelet.planning.pod_view import Eviction, PodView, StopReason, Waiting
 from podling.node.kubelet.planning.restart_policy import DelayRange, RestartHistory
 from podling.node.kubelet.planning.runtime_status import PodRuntime
+from podling.node.kubelet.planning.start_failures import PULL_BACK_OFF, RETRY, StartFailures
 from podling.node.kubelet.pods.pod_actions import (
     NORMAL,
     WARNING,
@@ -44,9 +46,6 @@ from podling.node.kubelet.probes.probe_state import ProbeKind
 from podling.node.kubelet.probes.prober import Answer
 
 log = logging.getLogger(__name__)
-
-RETRY = DelayRange(initial=1.0, cap=10.0)
-"""Delays after a sandbox or a container could not be made."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,19 +75,24 @@ class PodWorker:
         self._actions = PodActions(settings.tools)
         self._ended = ended
         self._history = RestartHistory(settings.crash_loop)
-        self._failures: dict[str, int] = {}
-        self._holds: dict[str, Hold] = {}
+        self._failures = StartFailures(settings.crash_loop)
+        self._mirror: Object | None = None
+        self._eviction: Eviction | None = None
+        self.finished = asyncio.Event()
+        """Set when nothing of the pod runs and nothing ever will."""
         self._killing: dict[str, tuple[asyncio.Task[None], int]] = {}
         self._bringing_up: asyncio.Task[None] | None = None
         self._starting = ""
         """The container whose postStart hook is not over: neither started nor probed yet."""
         self._ending: asyncio.Task[None] | None = None
-        self._admitted = settings.cache.pod(self.uid) is not None
+        self._admitted = settings.cache.pod(self.uid) is not None or static_pod.is_static(pod)
         if self._admitted:
             self._tools.admissions.keep(pod)
         self._rejection: Rejection | None = None
         self._prepared = False
         """The volumes show what they should, as far as is known."""
+        self._prepare_at = math.inf
+        """When to try again to update volumes that are in use."""
         self._objects = self._tools.objects.follow(
             meta.namespace(pod), references.of_volumes(pod), self._volumes_changed
         )
@@ -108,6 +112,11 @@ class PodWorker:
         )
         self._reported: Object = pod.get("status") or {}
 
+    @property
+    def pod(self) -> Object:
+        """The newest known state of the pod."""
+        return self._pod
+
     def start(self) -> None:
         self._tasks.spawn(self._run(), name="worker")
         self.poke()
@@ -126,6 +135,21 @@ class PodWorker:
             self._prepared = False  # a downwardAPI volume may show them
         self._pod = pod
         self.poke()
+
+    def report_to(self, mirror: Object | None) -> None:
+        """The status of this static pod goes to `mirror`; None: there is no mirror pod."""
+        if self._mirror is not None and meta.uid(self._mirror) != meta.uid(mirror or {}):
+            self._settings.status.forget(meta.uid(self._mirror))
+        self._mirror = mirror
+        # Readiness gates are set there.
+        conditions = (mirror or {}).get("status", {}).get("conditions")
+        self.update({**self._pod, "status": {"conditions": conditions}})
+
+    def evict(self, eviction: Eviction) -> None:
+        """Terminate the pod and report it as Failed, unless it has finished by itself."""
+        if self._eviction is None and self._reported.get("phase") not in pod_spec.TERMINAL:
+            self._eviction = eviction
+            self.poke()
 
     def remove(self) -> None:
         """The API has no such pod (any more)."""
@@ -170,10 +194,11 @@ class PodWorker:
             runtime=runtime,
             history=self._history,
             health=self._probes.health,
-            holds=self._holds,
+            holds=self._failures.holds,
             killing=frozenset(self._killing),
             gone=self._gone,
             rejection=self._rejection,
+            eviction=self._eviction,
             deadline_passed=self._deadline_passed(now),
         )
 
@@ -193,8 +218,9 @@ class PodWorker:
             self._probes.stop_liveness()
             if self._bringing_up is not None:
                 self._bringing_up.cancel()
-            self._hurry_kills()
+            self._hurry_kills(view.grace_period)
         if plan.finished:
+            self.finished.set()
             self._objects.close()
             self._tools.admissions.release(self.uid)
         for kill in plan.kill:
@@ -212,11 +238,13 @@ class PodWorker:
     def _has_work(self, plan: PodPlan) -> bool:
         if plan.finished:
             return False
-        held = self._holds.get("")
+        held = self._failures.holds.get("")
         if held is not None and held.until > self._tools.clock():
             self._wake_after(held.until - self._tools.clock())
             return False
-        makes = plan.create_sandbox is not None or plan.start or plan.remove
+        makes = (
+            plan.create_sandbox is not None or plan.start or plan.remove or plan.remove_sandboxes
+        )
         return bool(makes) or not self._prepared
 
     def _report(self, view: PodView, plan: PodPlan, now: float) -> None:
@@ -236,7 +264,9 @@ class PodWorker:
             self._tools.admissions.release(self.uid)
         finished = plan.finished and view.stop_reason is StopReason.DELETED
         urgent = finished or (not meta.is_deleting(self._pod) and _is_news(before, status, plan))
-        self._settings.status.publish(self._pod, status, finished=finished, urgent=urgent)
+        subject = self._mirror if static_pod.is_static(self._pod) else self._pod
+        if subject is not None:
+            self._settings.status.publish(subject, status, finished=finished, urgent=urgent)
 
     # What the actions are.
 
@@ -248,61 +278,69 @@ class PodWorker:
                 if not self._admitted:
                     return
             if not self._prepared:
-                await self._prepare(view.pod)
+                await self._prepare(view)
             for container_id in plan.remove:
                 old = view.runtime.by_id(container_id)
                 await self._actions.remove_container(container_id, old.log_path if old else "")
+            await self._actions.remove_sandboxes(plan.remove_sandboxes)
             if plan.create_sandbox is not None:
                 if plan.sandbox_changed:
                     message = "Pod sandbox changed, it will be killed and re-created."
                     self._actions.event(view.pod, NORMAL, "SandboxChanged", message)
+                    # One that died by itself still has its address.
+                    await self._actions.stop_sandbox(view.runtime.sandboxes[0].id)
                 await self._actions.create_sandbox(view.pod, plan.create_sandbox)
-            self._succeeded("")
+            self._failures.succeeded("")
             for start in plan.start:
                 await self._start(view, start)
             if plan.remove and (sandbox := view.runtime.sandbox) is not None:
                 await self._tools.events.refresh(sandbox.id)
         except ActionFailedError as error:
-            self._failed("", error)
+            self._failed("", error.waiting)
         except RuntimeCallError as error:
             log.warning("pod %s: %s: %s", self.key, error.call, error)
-            self._failed("", ActionFailedError("", Waiting("ContainerCreating", str(error))))
+            self._failed("", Waiting("ContainerCreating", str(error)))
         except Exception as error:
             log.exception("pod %s: cannot work on it", self.key)
             self._not_understood(error)
-            self._failed("", ActionFailedError("", Waiting("ContainerCreating", repr(error))))
+            self._failed("", Waiting("ContainerCreating", repr(error)))
         finally:
             self._bringing_up = None
 
     async def _start(self, view: PodView, start: Start) -> None:
-        sandbox = view.runtime.ready_sandbox
-        if sandbox is None:
-            return
         if start.restart:
             self._history.restarted(start.name, self._tools.clock())
         addresses = pod_status.pod_ips(view, self._tools.facts.host_ips)
         if pod_spec.has_post_start_hook(view.pod, start.name):
             self._starting = start.name
         try:
-            await self._actions.start(view.pod, start, sandbox, addresses)
-            self._succeeded(start.name)
+            await self._actions.start(view.pod, start, view.runtime, addresses)
+            self._failures.succeeded(start.name)
         except ActionFailedError as error:
-            self._failed(start.name, error)
+            self._failed(start.name, error.waiting)
         finally:
             self._starting = ""
             self.poke()
 
-    async def _prepare(self, pod: Object) -> None:
+    async def _prepare(self, view: PodView) -> None:
         # Before anything is read: what changes from here on needs another turn.
-        self._prepared = True
+        self._prepared, self._prepare_at = True, math.inf
         try:
-            await self._actions.prepare(pod, self._objects, self._tokens, self._certificates)
+            await self._actions.prepare(view.pod, self._objects, self._tokens, self._certificates)
+        except ActionFailedError:
+            if view.runtime.ready_sandbox is None:
+                self._prepared = False
+                raise
+            # The volumes keep their content, and containers may restart with that.
+            self._prepare_at = self._tools.clock() + RETRY.cap
         except BaseException:
             self._prepared = False
             raise
 
     def _renew_credentials(self, now: float) -> None:
         renewal = min(self._tokens.renewal, self._certificates.renewal)
+        if math.isfinite(self._prepare_at):
+            renewal = self._prepare_at
         if renewal <= now:
             self._prepared = False
         elif math.isfinite(renewal):
@@ -322,7 +360,8 @@ class PodWorker:
     async def _kill_now(self, kill: Kill, sandbox_id: str, address: str) -> None:
         task = asyncio.current_task()
         try:
-            await self._actions.kill(self._pod, kill, sandbox_id, address)
+            earlier = [self._killing[each][0] for each in kill.after if each in self._killing]
+            await self._actions.kill(self._pod, kill, sandbox_id, address, earlier)
         except RuntimeCallError as error:
             log.warning("pod %s: cannot stop container %s: %s", self.key, kill.name, error)
             await asyncio.sleep(RETRY.initial)
@@ -331,9 +370,8 @@ class PodWorker:
             if self._killing.get(kill.container_id, (None, 0))[0] is task:
                 del self._killing[kill.container_id]
 
-    def _hurry_kills(self) -> None:
+    def _hurry_kills(self, grace: int) -> None:
         """The pod may now have less time than when its containers were stopped."""
-        grace = pod_spec.grace_period(self._pod)
         for container_id, (task, given) in list(self._killing.items()):
             if grace < given:
                 del self._killing[container_id]
@@ -357,7 +395,7 @@ class PodWorker:
             await asyncio.sleep(RETRY.initial)
             self._ending = None
         else:
-            self._settings.status.forget(self.uid)
+            self._settings.status.forget(meta.uid(self._mirror or self._pod))
             self._ended(self)
 
     def _spawn(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
@@ -369,22 +407,12 @@ class PodWorker:
         """Something about this pod is beyond us; no other pod is to suffer from it."""
         self._actions.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
 
-    # What is remembered of failures.
-
-    def _succeeded(self, name: str) -> None:
-        self._failures.pop(name, None)
-        self._holds.pop(name, None)
-
-    def _failed(self, name: str, error: ActionFailedError) -> None:
-        count = self._failures[name] = self._failures.get(name, 0) + 1
-        delays = self._settings.crash_loop if error.pull else RETRY
-        delay = min(delays.cap, delays.initial * 2 ** min(count - 1, 20))
-        waiting = error.waiting
-        if error.pull and count > 1:
-            image = (pod_spec.container(self._pod, name) or {}).get("image")
-            text = f'Back-off pulling image "{image}": {waiting.reason}: {waiting.message}'
-            waiting = Waiting("ImagePullBackOff", text)
-        self._holds[name] = Hold(self._tools.clock() + delay, waiting)
+    def _failed(self, name: str, waiting: Waiting) -> None:
+        shown = self._failures.failed(self._pod, name, waiting, self._tools.clock())
+        if shown.reason == PULL_BACK_OFF:
+            event = partial(self._actions.event, self._pod, container=name)
+            event(NORMAL, "BackOff", shown.message.partition(": ")[0])
+            event(WARNING, "Failed", f"Error: {PULL_BACK_OFF}")
 
     def _back_off_events(self, view: PodView, plan: PodPlan) -> None:
         for name, waiting in plan.waiting.items():

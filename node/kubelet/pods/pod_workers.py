@@ -1,6 +1,7 @@
 """The workers of all pods on this node, and what notifies them.
 
 pods of this node (informer)  -> a worker per uid: begin, update, or "it is gone"
+static pods (files)           -> the same; their mirror pods only receive their status
 the runtime's events          -> the worker of that uid
 a sandbox without a pod       -> a worker that only ends it (deleted while the kubelet was down)
 """
@@ -12,14 +13,15 @@ from podling.aiokit.tasks import TaskSet
 from podling.kube.control.informer import Informer
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning import pod_spec, static_pod
+from podling.node.kubelet.planning.pod_view import Eviction
 from podling.node.kubelet.pods.pod_worker import PodWorker, WorkerSettings
 
 log = logging.getLogger(__name__)
 
 
 class PodWorkers:
-    """A component. It does nothing until `start`, when runtime and network must be known."""
+    """A component. The API's pods are run after `start`, when the network must be known."""
 
     name = "pods"
 
@@ -27,6 +29,8 @@ class PodWorkers:
         self._pods = pods
         self._settings = settings
         self._workers: dict[str, PodWorker] = {}
+        self._by_key: dict[str, list[PodWorker]] = {}
+        self._static: dict[str, Object] = {}
         self._tasks = TaskSet("pods")
         self._unsubscribe: Callable[[], None] | None = None
         self._complete = False
@@ -44,19 +48,37 @@ class PodWorkers:
             await worker.stop()
         self._workers.clear()
 
+    def set_static(self, pods: dict[str, Object]) -> None:
+        """Run these static pods, by key, and no others."""
+        before, self._static = self._static, pods
+        for key in sorted(before.keys() | pods.keys()):
+            self.pod_changed(key)
+
     def pod_changed(self, key: str) -> None:
-        """The API's pod of this key came, changed or went."""
-        pod = self._pods.get(key)
+        """The pod of this key came, changed or went."""
+        pod = self._wanted(key)
         uid = "" if pod is None else meta.uid(pod)
-        for worker in list(self._workers.values()):
-            if worker.key == key and worker.uid != uid:
-                worker.remove()
+        replaced = [worker for worker in self._by_key.get(key, ()) if worker.uid != uid]
+        for worker in replaced:
+            worker.remove()
         if pod is None:
             return
-        if uid in self._workers:
-            self._workers[uid].update(pod)
-        else:
-            self._begin(pod)
+        if key not in self._static:
+            (self._workers.get(uid) or self._begin(pod)).update(pod)
+        elif not replaced:  # Its predecessor may hold the ports and files that it needs.
+            mirror = self._pods.get(key)
+            current = mirror is not None and static_pod.mirrors(mirror, pod)
+            (self._workers.get(uid) or self._begin(pod)).report_to(mirror if current else None)
+
+    async def evict(self, uid: str, eviction: Eviction) -> None:
+        """Terminate a pod and report it as Failed; returns when nothing of it runs."""
+        if worker := self._workers.get(uid):
+            worker.evict(eviction)
+            await worker.finished.wait()
+
+    def active(self) -> list[Object]:
+        """The pods of which something runs or may still run."""
+        return [worker.pod for worker in self._workers.values() if not worker.finished.is_set()]
 
     def runtime_changed(self, uid: str) -> None:
         """The runtime has news of the pod with this uid."""
@@ -67,14 +89,21 @@ class PodWorkers:
             self._end_orphan(uid)
 
     def pods(self) -> list[Object]:
-        """The pods that are being worked on, as the API has them."""
-        return [pod for w in self._workers.values() if (pod := self._pods.get(w.key)) is not None]
+        """The pods that are being worked on, as the API or their files have them."""
+        return [pod for key in self._by_key if (pod := self._wanted(key)) is not None]
 
     def pod(self, namespace: str, name: str) -> Object | None:
-        return self._pods.get(meta.join_key(namespace, name))
+        return self._wanted(meta.join_key(namespace, name))
+
+    def _wanted(self, key: str) -> Object | None:
+        if key in self._static:
+            return self._static[key]
+        pod = self._pods.get(key)
+        return None if pod is None or static_pod.is_mirror(pod) else pod
 
     def _begin(self, pod: Object) -> PodWorker:
         worker = self._workers[meta.uid(pod)] = PodWorker(pod, self._settings, self._ended)
+        self._by_key.setdefault(worker.key, []).append(worker)
         worker.start()
         return worker
 
@@ -108,5 +137,10 @@ class PodWorkers:
 
     def _ended(self, worker: PodWorker) -> None:
         self._workers.pop(worker.uid, None)
+        self._by_key[worker.key].remove(worker)
+        if not self._by_key[worker.key]:
+            del self._by_key[worker.key]
+        if worker.key in self._static:
+            self.pod_changed(worker.key)
         # The worker's own task is what calls this: it cannot wait for itself.
         self._tasks.spawn(worker.stop(), name=f"stop-{worker.uid}")

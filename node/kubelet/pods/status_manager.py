@@ -26,6 +26,7 @@ OWNED = frozenset(
     {
         "phase", "conditions", "message", "reason", "hostIP", "hostIPs", "podIP", "podIPs",
         "startTime", "initContainerStatuses", "containerStatuses", "observedGeneration",
+        "ephemeralContainerStatuses",
     }
 )  # fmt: skip
 """Fields of a pod's status that the kubelet writes; of the conditions, those it computes."""

@@ -191,10 +191,7 @@ class _ContainerProbes:
 
 def _recorded(pod: Object, container_id: str) -> Object:
     """What the API says of this very container; empty if nothing."""
-    status = pod.get("status", {})
-    for field_name in ("containerStatuses", "initContainerStatuses"):
-        for entry in status.get(field_name) or []:
-            if str(entry.get("containerID", "")).endswith(f"://{container_id}"):
-                found: Object = entry
-                return found
+    for entry in pod_spec.container_statuses(pod):
+        if str(entry.get("containerID", "")).endswith(f"://{container_id}"):
+            return entry
     return {}

@@ -21,17 +21,18 @@ def read(directory: Path) -> Machine:
         operating_system=uname.sysname.lower(),
         kernel_version=uname.release,
         os_image=_os_image(),
-        machine_id=_line("/etc/machine-id"),
-        boot_id=_line("/proc/sys/kernel/random/boot_id"),
+        machine_id=text_of("/etc/machine-id"),
+        boot_id=text_of("/proc/sys/kernel/random/boot_id"),
         cpus=os.cpu_count() or 1,
         memory=os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"),
         storage=disk.f_blocks * disk.f_frsize,
     )
 
 
-def _line(path: str) -> str:
+def text_of(path: str) -> str:
+    """Of a small file of the machine; empty if it cannot be read."""
     try:
-        return Path(path).read_text(encoding="utf-8").strip()
+        return Path(path).read_text(encoding="utf-8", errors="replace").strip()
     except OSError:
         return ""
 

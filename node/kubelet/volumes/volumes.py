@@ -1,15 +1,17 @@
 """The volumes of the node's pods, as folders, files and links of the host.
 
 ROOT/pods/UID/volumes/NAME      one volume of one pod; `volume_types` says what it is
+ROOT/pods/UID/etc-hosts         its /etc/hosts
 """
 
+import os
 import shutil
 from pathlib import Path
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import expansion
+from podling.node.kubelet.containers import expansion, pod_dns
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.volumes import volume_files, volume_types
@@ -53,6 +55,19 @@ class Volumes:
                 cri.Mount(container_path=mount["mountPath"], host_path=str(host), readonly=readonly)
             )
         return found
+
+    def hosts_mount(self, pod: Object, spec: Object, text: str) -> list[cri.Mount]:
+        """Write the pod's /etc/hosts, unless the container mounts its own. Raises OSError."""
+        if any(mount["mountPath"] == pod_dns.HOSTS for mount in spec.get("volumeMounts") or []):
+            return []
+        path = self._root / meta.uid(pod) / "etc-hosts"
+        path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+        # In place and never empty: the pod's other containers have this very file mounted.
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT), "wb") as file:
+            os.fchmod(file.fileno(), 0o644)
+            file.truncate(file.write(text.encode()))
+        readonly = bool((spec.get("securityContext") or {}).get("readOnlyRootFilesystem"))
+        return [cri.Mount(container_path=pod_dns.HOSTS, host_path=str(path), readonly=readonly)]
 
     def tear_down(self, uid: str) -> None:
         """Remove everything of a pod; it may be gone already."""

@@ -24,7 +24,8 @@ from podling.launcher.layout import Layout
 from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES
-from podling.node.kubelet.kubelet import Kubelet, KubeletConfig
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.runtime.cri.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer

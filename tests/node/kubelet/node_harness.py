@@ -17,7 +17,8 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.kubelet import Kubelet, KubeletConfig
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.simulate.api_server import MemoryApiServer
 from podling.simulate.runtime import MemoryRuntime

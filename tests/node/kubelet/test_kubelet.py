@@ -347,7 +347,7 @@ async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
     await node.client.create(kinds.CONFIG_MAP, config_map("one"))
     await node.create(pod(spec, volumes=volumes))
     await node.until_running()
-    one, other = (Path(m.host_path) for m in node.runtime.container("web", "app").config.mounts)
+    one, other, *_ = (Path(m.host_path) for m in node.runtime.container("web", "app").config.mounts)
     node.api.answer_delay = 0.02
     for _ in range(3):
         await node.until((one / "key").exists, "the first to be shown")

@@ -19,7 +19,8 @@ from podling.kube.client.http_transport import HttpTransport
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
 from podling.launcher.certificates import Subject
-from podling.node.kubelet.kubelet import Kubelet, KubeletConfig
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.runtime import MemoryRuntime
 from tests.controlplane.apiserver.server import Certificates, Kubectl, Server, running_server
 from tests.waiting import until

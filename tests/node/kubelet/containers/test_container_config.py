@@ -1,6 +1,6 @@
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import container_config
-from podling.node.kubelet.containers.container_config import DnsDefaults
+from podling.node.kubelet.containers import container_config, pod_dns
+from podling.node.kubelet.containers.pod_dns import DnsDefaults
 from tests.node.kubelet.builders import UID, container_spec, pod
 
 DNS = DnsDefaults(("127.9.64.1",))
@@ -17,29 +17,29 @@ def test_a_sandbox_carries_the_pod_s_identity_and_its_logs_place() -> None:
 
 
 def test_names_are_looked_up_in_the_cluster_first() -> None:
-    dns = container_config.dns_config(pod(), DNS)
+    dns = pod_dns.resolver(pod(), DNS)
     assert list(dns.servers) == ["127.9.64.1"]
     assert list(dns.searches) == ["default.svc.cluster.local", "svc.cluster.local", "cluster.local"]
     assert list(dns.options) == ["ndots:5"]
 
 
 def test_dns_policies_and_own_settings_are_kept() -> None:
-    assert container_config.dns_config(pod(dnsPolicy="Default"), DNS) == cri.DNSConfig()
+    assert pod_dns.resolver(pod(dnsPolicy="Default"), DNS) == cri.DNSConfig()
     own = {
         "nameservers": ["127.9.64.1", "10.0.0.1"],
         "searches": ["corp"],
         "options": [{"name": "ndots", "value": "2"}, {"name": "rotate"}],
     }
-    dns = container_config.dns_config(pod(dnsConfig=own), DNS)
+    dns = pod_dns.resolver(pod(dnsConfig=own), DNS)
     assert list(dns.servers) == ["127.9.64.1", "10.0.0.1"]
     assert dns.searches[-1] == "corp"
     assert list(dns.options) == ["ndots:2", "rotate"]
-    none = container_config.dns_config(pod(dnsPolicy="None", dnsConfig=own), DNS)
+    none = pod_dns.resolver(pod(dnsPolicy="None", dnsConfig=own), DNS)
     assert list(none.searches) == ["corp"]
 
 
 def test_a_pod_on_the_host_s_network_looks_up_as_the_host_does() -> None:
-    assert container_config.dns_config(pod(hostNetwork=True), DNS) == cri.DNSConfig()
+    assert pod_dns.resolver(pod(hostNetwork=True), DNS) == cri.DNSConfig()
     config = container_config.sandbox(pod(hostNetwork=True), 0, "/l", DNS)
     assert config.linux.security_context.namespace_options.network == cri.NODE
 
@@ -87,4 +87,4 @@ def test_the_pull_policy_is_defaulted_by_the_image_s_tag() -> None:
 
 def test_name_servers_at_another_port_than_53_cannot_be_named() -> None:
     high = DnsDefaults(("127.9.64.1",), port=1053)
-    assert container_config.dns_config(pod(), high) == cri.DNSConfig()
+    assert pod_dns.resolver(pod(), high) == cri.DNSConfig()

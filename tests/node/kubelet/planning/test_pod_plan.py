@@ -126,7 +126,7 @@ def test_sidecars_are_stopped_after_the_main_containers() -> None:
     with_sidecar = pod(initContainers=[container_spec("mesh", restartPolicy="Always")])
     with_sidecar["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     first = plan(view(with_sidecar, sandbox(), running("mesh"), running()), NOW)
-    assert [kill.name for kill in first.kill] == ["app"]
+    assert [(kill.name, kill.after) for kill in first.kill] == [("app", ()), ("mesh", ("app-0",))]
     then = plan(view(with_sidecar, sandbox(), running("mesh"), exited()), NOW)
     assert [kill.name for kill in then.kill] == ["mesh"]
 

@@ -49,7 +49,9 @@ class World:
         return found
 
     async def requests(self) -> list[Object]:
-        return (await self.client.list(kinds.POD_CERTIFICATE_REQUEST)).items
+        """Oldest first; their names are random."""
+        found = (await self.client.list(kinds.POD_CERTIFICATE_REQUEST)).items
+        return sorted(found, key=lambda request: request["metadata"]["creationTimestamp"])
 
     async def answer(self, **status: Any) -> None:
         request = (await self.requests())[-1]

@@ -1,0 +1,59 @@
+"""The settings of a kubelet."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from podling.node.kubelet.planning.restart_policy import DelayRange
+
+
+@dataclass(frozen=True, slots=True)
+class KubeletConfig:
+    """The configuration of a kubelet. Times in seconds; defaults are upstream's."""
+
+    node_name: str
+    runtime_socket: str
+    """Path of the CRI socket."""
+    root_directory: Path
+    """Holds the pods' volumes."""
+    log_directory: Path
+    """Holds the pods' logs; what pods see at /var/log of their node."""
+    volume_directory: Path
+    """Holds the volumes of Podling's own drivers."""
+    server_certificate: Path
+    server_key: Path
+    client_authority: Path
+    """The CA that signs the client certificates for the node API."""
+    addresses: tuple[str, ...] = ()
+    """The node's own. Empty: the first address of each of its pod ranges."""
+    port: int = 10250
+    """Of the node API; 0: any free one."""
+    cluster_dns: tuple[str, ...] = ()
+    """The name servers of pods. Empty: the node's own addresses."""
+    cluster_dns_port: int = 53
+    """Where DNS listens elsewhere, no resolver file can name it: an Event at the pod says so."""
+    cluster_domain: str = "cluster.local"
+    resolv_conf: str = "/etc/resolv.conf"
+    """The file that the resolvers of pods are based on; empty: none."""
+    api_port: int = 0
+    """Where pods find the Service `kubernetes`; 0: at the port that it says."""
+    labels: Mapping[str, str] = field(default_factory=dict)
+    provider_id: str = ""
+    """`spec.providerID` of a new Node; empty: a controller may set it."""
+    capacity: Mapping[str, str] = field(default_factory=dict)
+    """Amounts that replace those of the machine, such as `cpu: "4"`."""
+    hidden_directory: Path | None = None
+    """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
+    max_pods: int = 110
+    version: str = "v1.37.0"
+    """kubeletVersion, as `kubectl get nodes` shows it."""
+    lease_duration: float = 40.0
+    lease_renew_interval: float = 10.0
+    status_interval: float = 300.0
+    """Between two reports in which nothing changed."""
+    crash_loop: DelayRange = DelayRange()  # noqa: RUF009 - frozen
+    settle_time: float = 1.0
+    """How long a container has to have run before it can be ready."""
+    relist_interval: float = 300.0
+    runtime_check_interval: float = 5.0
+    """Between two questions to the runtime whether it still works."""

@@ -1,0 +1,37 @@
+"""What of one pod failed to start, and when it is tried again. Pure."""
+
+from podling.kube.objects.meta import Object
+from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning.pod_view import Hold, Waiting
+from podling.node.kubelet.planning.restart_policy import DelayRange
+
+RETRY = DelayRange(initial=1.0, cap=10.0)
+"""Delays after a sandbox or a container could not be made."""
+PULL_ERROR = "ErrImagePull"
+PULL_BACK_OFF = "ImagePullBackOff"
+
+
+class StartFailures:
+    """By container name; the empty name stands for the volumes and the sandbox."""
+
+    def __init__(self, pull_delays: DelayRange) -> None:
+        self._pull_delays = pull_delays
+        self._counts: dict[str, int] = {}
+        self.holds: dict[str, Hold] = {}
+
+    def succeeded(self, name: str) -> None:
+        self._counts.pop(name, None)
+        self.holds.pop(name, None)
+
+    def failed(self, pod: Object, name: str, waiting: Waiting, now: float) -> Waiting:
+        """Hold `name` back, twice as long as the last time; returns the state that it shows."""
+        count = self._counts[name] = self._counts.get(name, 0) + 1
+        pull = waiting.reason == PULL_ERROR
+        delays = self._pull_delays if pull else RETRY
+        delay = min(delays.cap, delays.initial * 2 ** min(count - 1, 20))
+        if pull and count > 1:
+            image = (pod_spec.container(pod, name) or {}).get("image")
+            text = f'Back-off pulling image "{image}": {waiting.reason}: {waiting.message}'
+            waiting = Waiting(PULL_BACK_OFF, text)
+        self.holds[name] = Hold(now + delay, waiting)
+        return waiting
