@@ -15,6 +15,7 @@ from podling.node.runtime.cri import container_process, images, statuses
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
 from podling.node.runtime.cri.images import NoCommand
+from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
@@ -56,6 +57,7 @@ class ContainerCalls:
         """
         self._table = table
         self._shim = shim
+        self.cgroups = PodCgroups(shim)
         self._images = container_images
         self._ids = ids
         self._environment = environment
@@ -126,6 +128,7 @@ class ContainerCalls:
         )
         if self._shim.trouble:
             raise CriError("unavailable", self._shim.trouble)
+        spec = replace(spec, resources=self.cgroups.create(sandbox, record))
         settled = self._starting[record.id] = asyncio.Event()
         try:
             # On disk before the shim is called: an interrupted start is not taken for none.
@@ -180,9 +183,8 @@ class ContainerCalls:
     async def UpdateContainerResources(
         self, request: cri.UpdateContainerResourcesRequest
     ) -> cri.UpdateContainerResourcesResponse:
-        """Nothing is limited here (and `Status` says so): the new values are shown, no more."""
         record = self._table.container(request.container_id)
-        record.config.linux.resources.MergeFrom(request.linux)
+        self.cgroups.update_container(record, self._table.process(record.id), request.linux)
         self._table.files.save_container(record)
         return cri.UpdateContainerResourcesResponse()
 
@@ -271,6 +273,7 @@ class ContainerCalls:
         await self.stop(record, grace=0)
         if record.started:
             await _launched(self._shim.forget(record.id))
+        self.cgroups.of_container(record).remove()  # Left if the shim never got to start it.
         changes = self._table.files.delete_container(record)
         if record.image:
             self._remover.submit(shutil.rmtree, changes, ignore_errors=True)

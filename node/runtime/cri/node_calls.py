@@ -10,8 +10,6 @@ from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.shim_client import ShimClient
 
-UNENFORCED = "CPU and memory limits are accepted and not enforced: pods are plain processes"
-
 
 class NodeCalls:
     """Request in, response out; raises CriError."""
@@ -33,7 +31,7 @@ class NodeCalls:
 
     async def Status(self, request: cri.StatusRequest) -> cri.StatusResponse:
         """Verbose `info["capabilities"]` is JSON: `mount_namespace` (`root`, `user` or `none`),
-        `mount_namespace_reason` (why `none`), `limits` (what is not enforced)."""
+        `mount_namespace_reason` (why `none`), `cgroup_controllers`, `cgroup_reason`."""
         offered = levels.available(self._shim.capabilities)
         response = cri.StatusResponse(
             runtime_handlers=[cri.RuntimeHandler(name=name) for name in ("", *offered)],
@@ -46,8 +44,7 @@ class NodeCalls:
             ]
         )
         if request.verbose:
-            found = {**self._shim.capabilities, "levels": offered, "limits": UNENFORCED}
-            response.info["capabilities"] = json.dumps(found)
+            response.info["capabilities"] = json.dumps(self._shim.capabilities)
         return response
 
     async def RuntimeConfig(self, request: cri.RuntimeConfigRequest) -> cri.RuntimeConfigResponse:

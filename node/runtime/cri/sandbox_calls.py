@@ -134,8 +134,9 @@ class SandboxCalls:
     async def UpdatePodSandboxResources(
         self, request: cri.UpdatePodSandboxResourcesRequest
     ) -> cri.UpdatePodSandboxResourcesResponse:
-        # Best effort by its definition, and nothing is limited here.
-        self._table.sandbox(request.pod_sandbox_id)
+        record = self._table.sandbox(request.pod_sandbox_id)
+        self._containers.cgroups.update_sandbox(record, request.resources)
+        self._table.files.save_sandbox(record)
         return cri.UpdatePodSandboxResourcesResponse()
 
     async def PortForward(self, request: cri.PortForwardRequest) -> cri.PortForwardResponse:
@@ -182,6 +183,7 @@ class SandboxCalls:
     async def _stop(self, record: SandboxRecord) -> None:
         for container in self._table.containers(record.id):
             await self._containers.stop(container, grace=0)
+        self._containers.cgroups.remove(record.id)
         if not record.ready:
             return
         await self._network.detach(record.id)

@@ -4,6 +4,8 @@ shim knows               CRI state            reason
 nothing, never started       CONTAINER_CREATED
 nothing, though started      CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
 runs                         CONTAINER_RUNNING
+ran when its shim died       CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
+failed after an OOM kill     CONTAINER_EXITED     OOMKilled
 never ran, ended             CONTAINER_EXITED     StartError
 ended with 0                 CONTAINER_EXITED     Completed
 ended otherwise              CONTAINER_EXITED     Error
@@ -14,10 +16,7 @@ from collections.abc import Mapping
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import images
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.shim.protocol import ProcessRecord
-
-LOST = 255
-"""Exit code of a container whose real one is unknown (kubelet's convention)."""
+from podling.node.runtime.shim.protocol import EXIT_UNKNOWN, STATUS_UNKNOWN, ProcessRecord
 
 
 def state_of(
@@ -66,9 +65,9 @@ def container_status(record: ContainerRecord, process: ProcessRecord | None) -> 
     if process is not None:
         _add_process(status, process)
     elif record.started:
-        status.exit_code = LOST
+        status.exit_code = EXIT_UNKNOWN
         status.started_at = status.finished_at = record.created_at
-        status.reason = "ContainerStatusUnknown"
+        status.reason = STATUS_UNKNOWN
         status.message = "the node's shim does not remember this container"
     return status
 
@@ -80,7 +79,9 @@ def _add_process(status: cri.ContainerStatus, process: ProcessRecord) -> None:
     status.finished_at = process.finished_at
     status.exit_code = process.exit_code
     status.message = process.message
-    if not process.ran and process.signal == 0:
+    if process.reason:
+        status.reason = process.reason
+    elif not process.ran and process.signal == 0:
         status.reason = "StartError"
     else:
         status.reason = "Completed" if process.exit_code == 0 else "Error"

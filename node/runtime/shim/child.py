@@ -24,11 +24,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
-from podling.node.runtime.shim import linux
+from podling.node.runtime.shim import linux, resources
 from podling.node.runtime.shim.isolation import image_root, mount_namespace
 from podling.node.runtime.shim.isolation.mount_namespace import Way
 from podling.node.runtime.shim.isolation.mount_plan import MountPlan
-from podling.node.runtime.shim.protocol import Bind, ImageRoot
+from podling.node.runtime.shim.protocol import Bind, ImageRoot, Resources
 from podling.node.runtime.shim.sockets import seccomp
 
 EXIT_SETUP = 128
@@ -48,6 +48,7 @@ class ChildPlan:
     stdout: int
     stderr: int
     way: Way
+    resources: Resources
     mounts: MountPlan | None = None
     scratch: str = ""
     root: ImageRoot | None = None
@@ -137,6 +138,7 @@ def _become(
 
 
 def _surround(plan: ChildPlan, calls: socket.socket | None) -> None:
+    resources.enter(plan.resources)
     for fd, number in ((plan.stdin, 0), (plan.stdout, 1), (plan.stderr, 2)):
         os.dup2(fd, number)
     if plan.terminal:

@@ -1,7 +1,8 @@
 """Ending what a dead shim left behind.
 
 A container's first process dies with its shim (PR_SET_PDEATHSIG); its children need not. They
-are found again by three signs, each safe against a process id that has been used again:
+are in the node's cgroup. Without one they are found by three signs, each safe against a process id
+that has been used again:
 
 * the environment marker that every process below a shim is started with;
 * the session of a first process that still lives and has the recorded start time;
@@ -10,9 +11,11 @@ are found again by three signs, each safe against a process id that has been use
 """
 
 import os
+import select
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, ShimIdentity
 from podling.node.runtime.shim.process_table import Stat
@@ -20,6 +23,9 @@ from podling.node.runtime.shim.protocol import ProcessRecord
 
 ROUNDS = 20
 """A process may fork while its siblings are being killed; a fork storm is given up on then."""
+
+CGROUP_ROUNDS, CGROUP_PAUSE = 500, 0.02
+"""Looks at a cgroup that is being emptied, and the seconds between them: v1 has no notification."""
 
 END_TIMEOUT = 2.0
 """Seconds to wait for a killed process to be gone."""
@@ -37,7 +43,7 @@ def kill_leftovers(state_dir: Path) -> int:
     if identity is None:
         return 0
     records = [record for record in files.load() if not record.finished_at]
-    killed = 0
+    killed = remove_cgroup(files)
     for _ in range(ROUNDS):
         hit = process_table.kill_all(find(identity, records))
         if not hit:
@@ -45,6 +51,17 @@ def kill_leftovers(state_dir: Path) -> int:
         killed += len(hit)
         process_table.wait_ended(hit, END_TIMEOUT)
     return killed
+
+
+def remove_cgroup(files: ProcessFiles) -> int:
+    """Kill what is in the node's cgroup and remove it; returns how many processes. Blocks."""
+    cgroup = Cgroup(files.load_cgroup())
+    count = len(cgroup.processes())
+    for _ in range(CGROUP_ROUNDS):
+        if not cgroup.kill() and cgroup.remove():
+            break
+        select.select([], [], [], CGROUP_PAUSE)
+    return count
 
 
 def find(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> Iterator[Stat]:

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource, random_uuid
-from podling.node.runtime.shim import leftovers, linux, process_table
+from podling.node.runtime.shim import leftovers, linux, process_table, resources
 from podling.node.runtime.shim.isolation import capabilities
 from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, StateError
 from podling.node.runtime.shim.protocol import ProcessRecord
@@ -38,6 +38,8 @@ class ShimConfig:
     """Seconds between SIGTERM and SIGKILL for each container when the shim is stopped."""
     mount_namespaces: bool = True
     """Whether to give pods mounts of their own, where that is found to work."""
+    cgroups: bool = True
+    """Whether to give containers cgroups, where one is delegated."""
     hidden: HiddenFolder | None = None
     """What containers do not see, where the machine lets mounts be made."""
     limits: ShimLimits = field(default_factory=ShimLimits)
@@ -73,6 +75,7 @@ async def _run(config: ShimConfig, on_ready: Callable[[], None]) -> int:
         if killed:
             log.warning("killed %d processes that an earlier shim left", killed)
         linux.adopt_orphans()
+        resources.allow_many_files()
         await _serve(config, files, remembered, stop, on_ready)
     finally:
         os.close(lock)
@@ -88,13 +91,16 @@ async def _serve(
 ) -> None:
     identity = ShimIdentity(config.ids(), process_table.boot_id(), process_table.forks_since_boot())
     found = capabilities.probe() if config.mount_namespaces else capabilities.SWITCHED_OFF
-    server = ShimServer(config.socket_path, found.to_json())
+    files.save_identity(identity)
+    cgroup = resources.no_cgroup("cgroups are switched off")
+    if config.cgroups:
+        cgroup = resources.create_node_cgroup(files, identity.marker)
+    server = ShimServer(config.socket_path, found.to_json() | cgroup)
     shim = Shim(
         config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,
         server.tell_ended, config.hidden,
     )  # fmt: skip
     shim.open(remembered)
-    files.save_identity(identity)
     try:
         await server.start(shim)
         log.info("shim serves %s, mounts: %s", config.socket_path, found.mount_namespace)
@@ -103,6 +109,7 @@ async def _serve(
     finally:
         await shim.close(config.stop_grace)
         await server.stop()
+        leftovers.remove_cgroup(files)
 
 
 def _lock(state_dir: Path) -> int:

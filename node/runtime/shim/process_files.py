@@ -2,6 +2,7 @@
 
     STATE_DIR/lock                    held (flock) by the shim that lives
     STATE_DIR/shim.json           {"version": 1, "marker": "…", "boot_id": "…", "forks": 123}
+    STATE_DIR/cgroup.json             {"version": 1, "directories": {…}}, of the node's cgroup
     STATE_DIR/processes/ID.json       {"version": 1, "process": {…}}
 
 Files are 0600, folders 0700. A file is replaced in one step, so it is whole or absent, whenever the
@@ -77,6 +78,14 @@ class ProcessFiles:
             self._state_dir / "shim.json",
             {"marker": identity.marker, "boot_id": identity.boot_id, "forks": identity.forks},
         )
+
+    def load_cgroup(self) -> dict[str, str]:
+        """The directories of the node's cgroup; empty if it had none. Raises StateError."""
+        path = self._state_dir / "cgroup.json"
+        return dict(read_json(path).get("directories", {})) if path.exists() else {}
+
+    def save_cgroup(self, directories: dict[str, str]) -> None:
+        write_json(self._state_dir / "cgroup.json", {"directories": directories})
 
     def _load(self, path: Path) -> ProcessRecord:
         values = read_json(path)

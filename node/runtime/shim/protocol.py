@@ -22,11 +22,16 @@ import struct
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
 
-VERSION = 4
+VERSION = 5
 """Raised with every change that an older side would misread; both sides refuse another's."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
 """Bytes: an exec answer with 16 MiB of each output, in base64, and room to spare."""
+
+OOM_KILLED = "OOMKilled"
+STATUS_UNKNOWN = "ContainerStatusUnknown"
+EXIT_UNKNOWN = 255
+"""Exit code of a container whose real one is unknown, as containerd reports it."""
 
 _LENGTH = struct.Struct(">I")
 HEADER_SIZE = _LENGTH.size
@@ -69,6 +74,19 @@ class ImageRoot:
 
 
 @dataclass(frozen=True, slots=True)
+class Resources:
+    """What limits a container's processes; 0 leaves a value as the shim has it."""
+
+    cgroup: dict[str, str] = field(default_factory=dict)
+    """`Cgroup.directories` of one that exists; the shim removes it when the container has ended."""
+    oom_score_adj: int = 0
+    data_bytes: int = 0
+    """RLIMIT_DATA."""
+    user_tasks: int = 0
+    """RLIMIT_NPROC."""
+
+
+@dataclass(frozen=True, slots=True)
 class ProcessSpec:
     """A process to start."""
 
@@ -99,6 +117,7 @@ class ProcessSpec:
     """End that input with the first who attached."""
     terminal: bool = False
     """It runs on a terminal of its own, and its output is one stream."""
+    resources: Resources = field(default_factory=Resources)
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,6 +159,8 @@ class ProcessRecord:
     signal: int = 0
     message: str = ""
     """Why it never ran or how it was lost; empty after an ordinary end."""
+    reason: str = ""
+    """OOM_KILLED or STATUS_UNKNOWN; empty where the exit code says it all."""
     ran: bool = False
     """Whether the exec took place."""
     has_namespace: bool = field(default=False)
@@ -153,7 +174,7 @@ def record_from_json(values: Any) -> ProcessRecord:
     """Raises ProtocolError if `values` is not a record of this version."""
     try:
         record = ProcessRecord(**values)
-        wanted = (str, int, int, str, int, int, int, int, str, bool, bool)
+        wanted = (str, int, int, str, int, int, int, int, str, str, bool, bool)
         names = ProcessRecord.__slots__
         if any(
             type(getattr(record, name)) is not kind
@@ -171,6 +192,7 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
             **{
                 **values,
                 "argv": tuple(values["argv"]),
+                "resources": Resources(**values.get("resources", {})),
                 "binds": tuple(Bind(**bind) for bind in values.get("binds", ())),
                 "root": _root(values.get("root")),
                 "groups": tuple(values.get("groups", ())),

@@ -1,10 +1,9 @@
 """Reaping: learning that processes ended, and taking along everything they leave behind.
 
-The shim is the parent of every orphan below it (PR_SET_CHILD_SUBREAPER). So when a container's
-first process ends, what it leaves is found among the shim's own children: in the session of the
-first process, or bearing the container's marker. All of it is killed, and the end is reported only
-when it is gone, as with a container whose process namespace ends. SIGCHLD drives everything; there
-is no timer while nothing happens.
+What a container's first process leaves is in its cgroup. Without one it is found among the shim's
+own children, as the shim is the parent of every orphan below it (PR_SET_CHILD_SUBREAPER): in the
+session of the first process, or bearing the container's marker. All of it is killed, and the end is
+reported only when it is gone. There is no timer while no container is ending.
 """
 
 import asyncio
@@ -13,6 +12,7 @@ import os
 import signal
 from collections.abc import Callable
 
+from podling.aiokit.earliest_timer import EarliestTimer
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import MARKER
 from podling.node.runtime.shim.supervised import Supervised
@@ -21,6 +21,8 @@ log = logging.getLogger(__name__)
 
 UNKILLABLE = 2.0
 """Seconds after which an end is reported although something of it still hangs in the kernel."""
+RECHECK = 0.02
+"""Seconds between looks at remains: no SIGCHLD comes for those that have another parent."""
 
 
 class Reaper:
@@ -33,11 +35,13 @@ class Reaper:
         self._living: dict[int, Supervised] = {}
         self._ending: dict[int, Supervised] = {}
         """First processes that were reaped, whose remains are being killed; by process id."""
+        self._recheck = EarliestTimer(lambda _: self.reap())
 
     def start(self) -> None:
         asyncio.get_running_loop().add_signal_handler(signal.SIGCHLD, self.reap)
 
     def stop(self) -> None:
+        self._recheck.cancel()
         asyncio.get_running_loop().remove_signal_handler(signal.SIGCHLD)
 
     def add(self, process: Supervised) -> None:
@@ -54,7 +58,7 @@ class Reaper:
     def kill(self, process: Supervised) -> None:
         """SIGKILL the process, its session and everything that still descends from it."""
         if process.exit_status is None:
-            below = process_table.descendants(process.pid)
+            below = [] if process.cgroup else process_table.descendants(process.pid)
             os.kill(process.pid, signal.SIGKILL)
             self._kill_each(below)
         self._kill_remains(process)
@@ -78,6 +82,8 @@ class Reaper:
         for process in list(self._ending.values()):
             if not self._kill_remains(process):
                 self._finish(process)
+        if self._ending:
+            self._recheck.schedule(asyncio.get_running_loop().time() + RECHECK)
 
     def _reaped(self, process: Supervised, status: int) -> None:
         process.exit_status = status
@@ -90,6 +96,8 @@ class Reaper:
 
     def _kill_remains(self, process: Supervised) -> bool:
         """Kill what `process` left; whether there was anything."""
+        if cgroup := process.cgroup:
+            return cgroup.kill()
         remains = [
             pid
             for pid in process_table.children(os.getpid())

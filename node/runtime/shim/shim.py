@@ -23,6 +23,9 @@ from podling.node.runtime.shim.isolation.disks import readable_disks
 from podling.node.runtime.shim.isolation.mount_namespace import Way
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
 from podling.node.runtime.shim.protocol import (
+    EXIT_UNKNOWN,
+    OOM_KILLED,
+    STATUS_UNKNOWN,
     Bind,
     ExecResult,
     ExecSpec,
@@ -103,7 +106,7 @@ class Shim:
         for record in remembered:
             if not record.finished_at:
                 record.finished_at = self._now()
-                record.exit_code, record.signal = 128 + signal.SIGKILL, signal.SIGKILL
+                record.exit_code, record.reason = EXIT_UNKNOWN, STATUS_UNKNOWN
                 record.message = "the node's shim ended while this container was running"
                 self._files.save(record)
             self._records[record.id] = record
@@ -314,7 +317,8 @@ class Shim:
             mounts = self._mount_plan(spec)
         env = {**spec.env, MARKER: f"{self._marker}/{process_id}"}
         return child.ChildPlan(
-            spec.argv, env, spec.cwd, self._null, self._null, self._null, self._way, mounts,
+            spec.argv, env, spec.cwd, self._null, self._null, self._null, self._way,
+            spec.resources, mounts,
             spec.scratch, spec.root, spec.binds if spec.root else (), user=spec.user,
             group=spec.group, groups=spec.groups, no_new_privileges=spec.no_new_privileges,
             withheld=spec.withheld, address=spec.address,
@@ -338,6 +342,7 @@ class Shim:
         beside = _as_user(self._running[record.id].spec)
         return child.ChildPlan(
             spec.argv, env, spec.cwd, self._null, self._null, self._null, self._way,
+            beside.resources,
             join=record.pid if record.has_namespace else 0, user=beside.user, group=beside.group,
             groups=beside.groups, no_new_privileges=beside.no_new_privileges,
             withheld=beside.withheld, terminal=spec.terminal, address=beside.address,
@@ -362,6 +367,9 @@ class Shim:
         record = self._records[process.owner]
         assert process.exit_status is not None
         record.exit_code, record.signal = decode_status(process.exit_status)
+        if record.exit_code and process.cgroup.oom_kills():
+            record.reason = OOM_KILLED
+        process.cgroup.remove()
         record.finished_at = self._now()
         self._files.save(record)
         process.close_output()

@@ -4,6 +4,7 @@ import asyncio
 import os
 from dataclasses import dataclass, field
 
+from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.shim.protocol import ProcessSpec
 from podling.node.runtime.shim.stdio.outlet import Outlet
 from podling.node.runtime.shim.stdio.output import LogFile, Pump
@@ -33,6 +34,11 @@ class Supervised:
     """Its standard input, if it was started with one."""
     terminal: int = -1
     """Descriptor of its terminal, which belongs to its pump; -1: none."""
+
+    @property
+    def cgroup(self) -> Cgroup:
+        """The one that ends with it: none for a command, which is a guest in its container's."""
+        return Cgroup({} if self.is_exec else self.spec.resources.cgroup)
 
     def drain(self) -> None:
         for pump in self.pumps:

@@ -25,6 +25,7 @@ logging.basicConfig()
 config = ShimConfig(Path(sys.argv[1]), Path(sys.argv[2]), stop_grace=20.0,
     hidden=HiddenFolder(sys.argv[5]) if sys.argv[5] else None,
     mount_namespaces=sys.argv[4] == "True",
+    cgroups="no-cgroups" not in sys.argv,
     limits=ShimLimits(log_bytes=int(sys.argv[3]), exec_output_bytes=65536))
 sys.exit(run_shim(config, lambda: os.write(1, b"ready")))
 """
@@ -41,10 +42,10 @@ class ShimProcess:
         self._options = [str(log_bytes), str(mounts), hidden]
         self.process: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> int:
+    def start(self, *flags: str) -> int:
         """Returns its process id, or 0 when it did not come up; then see `errors`."""
         self.process = subprocess.Popen(
-            [sys.executable, "-c", MAIN, self.state_dir, self.socket, *self._options],
+            [sys.executable, "-c", MAIN, self.state_dir, self.socket, *self._options, *flags],
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
         )

@@ -42,7 +42,7 @@ async def test_it_says_who_it_is_and_what_it_can_do(node: Node) -> None:
     assert {entry.type: entry.status for entry in status.status.conditions} == {
         "RuntimeReady": True, "NetworkReady": True,
     }  # fmt: skip
-    assert "not enforced" in json.loads(status.info["capabilities"])["limits"]
+    assert "cgroup_controllers" in json.loads(status.info["capabilities"])
     assert json.loads(status.info["capabilities"])["mount_namespace"] in ("root", "user", "none")
 
 
@@ -332,7 +332,7 @@ async def test_a_lost_shim_is_said_and_its_containers_are_seen_to_have_ended(
     await refused(node.run("true", name="late"), grpc.StatusCode.UNAVAILABLE, "shim")
     assert node.shim.start()
     ended = await node.ended(container)
-    assert (ended.exit_code, ended.reason) == (137, "Error")
+    assert (ended.exit_code, ended.reason) == (255, "ContainerStatusUnknown")
     assert "shim ended" in ended.message
     assert await ready()
 

@@ -307,7 +307,7 @@ async def test_a_new_shim_remembers_what_ended_and_what_was_lost(
     assert watcher.known["ended"].exit_code == 5
     lost = watcher.known["lost"]
     assert (lost.exit_code, lost.message) == (
-        137, "the node's shim ended while this container was running",
+        255, "the node's shim ended while this container was running",
     )  # fmt: skip
     assert (await watcher.run("new", "true")).exit_code == 0
 

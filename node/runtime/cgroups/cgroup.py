@@ -1,0 +1,144 @@
+"""One cgroup, in all the hierarchies that it spans."""
+
+import contextlib
+import os
+import signal
+from collections.abc import Iterator, Mapping
+
+from podling.node.runtime.cgroups import v1, v2
+from podling.node.runtime.cgroups.values import Limits, Usage, keyed
+
+CONTROLLERS = ("cpu", "memory", "pids")
+CORE = "cgroup"
+"""The prefix of the files that belong to no controller."""
+OPTIONAL = ("memory.memsw.limit_in_bytes", "memory.swap.max")
+"""Missing where the kernel does not account for swap."""
+
+
+class Cgroup:
+    """A handle: it keeps no state, and the cgroup need not exist."""
+
+    def __init__(self, directories: Mapping[str, str]) -> None:
+        """`directories`: by controller and for CORE; in v2 they are all the same.
+
+        Without any it stands for no cgroup: it limits nothing and holds no process.
+        """
+        self.directories = dict(directories)
+        self.unified = "cpuacct" not in directories
+        self._files = v2 if self.unified else v1
+        self._distinct = sorted(set(directories.values()))
+
+    def __bool__(self) -> bool:
+        return bool(self.directories)
+
+    def __truediv__(self, name: str) -> "Cgroup":
+        return Cgroup({key: f"{path}/{name}" for key, path in self.directories.items()})
+
+    @property
+    def controllers(self) -> list[str]:
+        """Those that enforce limits here."""
+        return [name for name in CONTROLLERS if name in self.directories]
+
+    def create(self, limits: Limits, *, leaf: bool) -> None:
+        """Only a `leaf` can hold processes. It may exist; its parent must. Raises OSError."""
+        for directory in self._distinct:
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(directory, 0o755)
+        if self.unified and leaf:
+            self.write("memory.oom.group", "1")  # As Kubernetes: no half-killed containers.
+        elif self.unified:
+            self.enable_controllers()
+        defaults = self._files.settings(Limits())
+        for setting in self._files.settings(limits):
+            if setting not in defaults:
+                self.write(*setting)
+
+    def enable_controllers(self) -> None:
+        """For its children, in v2. Raises OSError, EBUSY if it holds processes itself."""
+        self.write("cgroup.subtree_control", " ".join(f"+{name}" for name in self.controllers))
+
+    def update(self, limits: Limits) -> None:
+        """Raises OSError, in v1 also if more memory is in use than the new limit."""
+        for setting in self._files.settings(limits):
+            self.write(*setting)
+
+    def join(self) -> None:
+        """Move the calling process, which has one thread, into it. Raises OSError."""
+        for directory in self._distinct:
+            _write(f"{directory}/{self._files.JOIN}", "0")
+
+    def usage(self) -> Usage:
+        """Zeros for what is not accounted for here, and if the cgroup is gone."""
+        used: Usage = self._files.usage(self.read)
+        return used
+
+    def oom_kills(self) -> int:
+        return keyed(self.read(self._files.OOM_EVENTS)).get("oom_kill", 0)
+
+    def processes(self) -> list[int]:
+        """The ids of those that live in it or below it."""
+        if not self:
+            return []
+        below = _bottom_up(self.directories[CORE])
+        found = (int(pid) for path in below for pid in _read(f"{path}/cgroup.procs").split())
+        return [pid for pid in found if pid]  # 0 stands for one in a foreign PID namespace.
+
+    def kill(self) -> bool:
+        """SIGKILL all in it and below it; whether there was any. Nothing can fork there after."""
+        if not self.processes():
+            return False
+        # `cgroup.kill` is there in v2 since Linux 5.14.
+        for setting in (("pids.max", "0"), ("cgroup.kill", "1")):
+            with contextlib.suppress(OSError):
+                self.write(*setting)
+        for pid in self.processes():
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.kill(pid, signal.SIGKILL)
+        with contextlib.suppress(OSError):
+            self.write(*self._files.NO_QUOTA)  # Exiting takes CPU time, too.
+        return True
+
+    def remove(self) -> bool:
+        """Remove it with all below it; False if processes keep a part of it."""
+        for directory in self._distinct:
+            for path in _bottom_up(directory):
+                with contextlib.suppress(OSError):
+                    os.rmdir(path)
+        return not any(map(os.path.exists, self._distinct))
+
+    def read(self, name: str) -> str:
+        """The text of an interface file; empty if there is none."""
+        directory = self.directories.get(name.partition(".")[0]) or self.directories.get(CORE)
+        return _read(f"{directory}/{name}") if directory else ""
+
+    def write(self, name: str, text: str) -> None:
+        """Write an interface file, unless its controller is missing. Raises OSError."""
+        directory = self.directories.get(name.partition(".")[0])
+        if directory and (name not in OPTIONAL or os.path.exists(f"{directory}/{name}")):
+            _write(f"{directory}/{name}", text)
+
+
+def _bottom_up(directory: str) -> Iterator[str]:
+    with contextlib.suppress(OSError):
+        if os.stat(directory).st_nlink > 2:  # It has subdirectories.
+            for child in [entry.path for entry in os.scandir(directory) if entry.is_dir()]:
+                yield from _bottom_up(child)
+        yield directory
+
+
+def _read(path: str) -> str:
+    try:
+        with open(path, "rb", buffering=0) as file:
+            return file.read().decode()
+    except OSError:
+        return ""
+
+
+def _write(path: str, text: str) -> None:
+    fd = os.open(path, os.O_WRONLY)
+    try:
+        os.write(fd, text.encode())
+    except OSError as error:
+        raise OSError(error.errno, f"cannot write {text!r}: {error.strerror}", path) from None
+    finally:
+        os.close(fd)

@@ -1,0 +1,135 @@
+"""Finding the place where this process may make cgroups (https://systemd.io/CGROUP_DELEGATION).
+
+The first that applies:
+
+1. v1 or hybrid, with write access: below its own cgroups, whose limits so hold for pods, too.
+2. v2 under systemd, in a unit without `Delegate=yes`: in a transient scope that has it, from the
+   system's manager for root and from the user's for others.
+3. v2, in a delegated unit or at the top of the tree (of a container): there. The processes move to
+   a leaf first, as the kernel allows controllers only below a cgroup that holds none.
+4. v2, with write access and no more: below its own, without controllers. That ends all processes
+   of a container and counts CPU time, but limits nothing.
+"""
+
+import contextlib
+import os
+import select
+import subprocess
+from pathlib import Path, PurePath
+
+from podling.node.runtime.cgroups.cgroup import CONTROLLERS, CORE, Cgroup
+from podling.node.runtime.cgroups.values import Limits
+
+UNIFIED = ""
+"""The name of the v2 hierarchy in /proc/self/cgroup."""
+LEAF = "podling-daemons"
+SYSTEMD_SECONDS = 3.0
+POLL_SECONDS = 0.005
+
+
+def find_parent(name: str) -> Cgroup:
+    """The cgroup to make a node's in; `name` is unique. May move this process, and block.
+
+    Raises OSError with the reason why there is none.
+    """
+    own = _own()
+    v1 = {key: own[key] for key in (*CONTROLLERS, "cpuacct") if _writable(own.get(key))}
+    if "pids" in v1 and "cpuacct" in v1:
+        return Cgroup({**v1, CORE: v1["pids"]})
+    if UNIFIED not in own:
+        raise OSError("no cgroup hierarchy is writable")
+    directory = own[UNIFIED].removesuffix(f"/{LEAF}")
+    refusal = ""
+    if _is_delegated(directory):
+        return _with_controllers(directory)
+    if os.path.isdir("/run/systemd/system"):
+        try:
+            return _with_controllers(_enter_scope(f"{name}.scope"))
+        except (OSError, subprocess.TimeoutExpired) as error:
+            refusal = f", and systemd delegates none ({error})"
+    if not _writable(directory):
+        raise OSError(f"cgroup {directory} is not writable{refusal}")
+    return Cgroup({CORE: directory})
+
+
+def node_limits() -> Limits:
+    """Of all pods together: the weight of all cores, and half of the machine's process ids."""
+    tasks = min(int(Path("/proc/sys/kernel", n).read_text()) for n in ("pid_max", "threads-max"))
+    return Limits(cpu_shares=1024 * (os.cpu_count() or 1), pids=tasks // 2)
+
+
+def own_directories(mountinfo: str, membership: str) -> dict[str, str]:
+    """A process's cgroups by v1 controller and for UNIFIED, as far as they are mounted.
+
+    From the texts of its `mountinfo` and `cgroup` in /proc (proc(5), cgroups(7)).
+    """
+    entries = (line.split(":", 2) for line in membership.splitlines())
+    paths = {name: PurePath(path) for _, names, path in entries for name in names.split(",")}
+    found = {}
+    for line in mountinfo.splitlines():
+        _, _, _, root, mount_point, *_, kind, _, options = line.split(" ")
+        for name in {"cgroup": options.split(","), "cgroup2": [UNIFIED]}.get(kind, ()):
+            path = paths.get(name)
+            if path is not None and path.is_relative_to(root) and ".." not in path.parts:
+                found[name] = str(mount_point / path.relative_to(root))
+    return found
+
+
+def _own() -> dict[str, str]:
+    mountinfo = os.fsdecode(Path("/proc/self/mountinfo").read_bytes())
+    return own_directories(mountinfo, Path("/proc/self/cgroup").read_text())
+
+
+def _writable(directory: str | None) -> bool:
+    return directory is not None and os.access(directory, os.W_OK)
+
+
+def _is_delegated(directory: str) -> bool:
+    if not _writable(directory):
+        return False
+    with contextlib.suppress(OSError):
+        if {"user.delegate", "trusted.delegate"} & set(os.listxattr(directory)):
+            return True
+    return os.path.ismount(directory)
+
+
+def _with_controllers(directory: str) -> Cgroup:
+    available = Path(directory, "cgroup.controllers").read_text().split()
+    parent = Cgroup({key: directory for key in (CORE, *CONTROLLERS) if key in (CORE, *available)})
+    # The machine's root cgroup, which has no type, may keep its processes.
+    if parent.controllers and parent.read("cgroup.type"):
+        Path(directory, LEAF).mkdir(exist_ok=True)
+        for _ in range(5):  # They may fork meanwhile.
+            for pid in parent.read("cgroup.procs").split():
+                with contextlib.suppress(ProcessLookupError):
+                    (parent / LEAF).write("cgroup.procs", pid)
+    parent.enable_controllers()
+    return parent
+
+
+def _enter_scope(unit: str) -> str:
+    """Have systemd move this process into a new scope; returns its directory.
+
+    systemd removes the scope when its last process ends (org.freedesktop.systemd1(5)).
+    """
+    command = [
+        "busctl", "--user" if os.geteuid() else "--system", "call", "org.freedesktop.systemd1",
+        "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager", "StartTransientUnit",
+        "ssa(sv)a(sa(sv))", unit, "fail", "4",
+        "PIDs", "au", "1", str(os.getpid()),
+        "Delegate", "b", "true",
+        "TasksMax", "t", str(2**64 - 1),
+        "CollectMode", "s", "inactive-or-failed",
+        "0",
+    ]  # fmt: skip
+    answer = subprocess.run(
+        command, capture_output=True, text=True, timeout=SYSTEMD_SECONDS, check=False
+    )
+    if answer.returncode:
+        raise OSError(answer.stderr.strip())
+    # The answer only says that the job is queued.
+    for _ in range(round(SYSTEMD_SECONDS / POLL_SECONDS)):
+        if (directory := _own()[UNIFIED]).endswith(f"/{unit}"):
+            return directory
+        select.select([], [], [], POLL_SECONDS)
+    raise OSError(f"{unit} did not start")

@@ -1,0 +1,124 @@
+"""The cgroups of sandboxes and containers, and the rlimits that stand in where there are none.
+
+They are made here, below the node's, when a container starts. The shim moves processes into them,
+and removes a container's when it has ended.
+"""
+
+import contextlib
+import json
+import logging
+from dataclasses import replace
+from pathlib import Path
+
+from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.cgroups.cgroup import Cgroup
+from podling.node.runtime.cgroups.values import Limits
+from podling.node.runtime.cri.cri_errors import CriError
+from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+from podling.node.runtime.cri.shim_client import ShimClient
+from podling.node.runtime.shim import process_table, resources
+from podling.node.runtime.shim.protocol import ProcessRecord, Resources
+
+log = logging.getLogger(__name__)
+
+POD_PIDS = 4096
+"""Processes and threads of a sandbox whose resources have no `unified["pids.max"]`."""
+DATA_MARGIN = 1024**3
+"""Bytes by which RLIMIT_DATA exceeds twice the memory limit. It counts what a process has mapped,
+such as whole thread stacks, not what it uses: it can stop a runaway, and no more."""
+
+
+class PodCgroups:
+    """Methods raise OSError where the kernel refuses."""
+
+    def __init__(self, shim: ShimClient) -> None:
+        self._shim = shim
+
+    def of_sandbox(self, sandbox_id: str) -> Cgroup:
+        return Cgroup(json.loads(self._shim.capabilities["cgroup"])) / f"pod-{sandbox_id}"
+
+    def of_container(self, record: ContainerRecord) -> Cgroup:
+        return self.of_sandbox(record.sandbox_id) / record.id
+
+    def create(self, sandbox: SandboxRecord, record: ContainerRecord) -> Resources:
+        """Make the container's, and the sandbox's if it is missing; returns what the shim needs."""
+        wanted = record.config.linux.resources
+        of_pod, own = _pod_limits(sandbox.config.linux.resources), limits_of(wanted)
+        self.of_sandbox(sandbox.id).create(of_pod, leaf=False)
+        cgroup = self.of_container(record)
+        cgroup.create(own, leaf=True)
+        memory = 0 if "memory" in cgroup.controllers else own.memory or of_pod.memory
+        pids = 0 if "pids" in cgroup.controllers else of_pod.pids
+        return Resources(
+            cgroup.directories,
+            wanted.oom_score_adj,
+            data_bytes=memory and _data_limit(memory),
+            user_tasks=pids and pids + _tasks_of_machine(),
+        )
+
+    def update_container(
+        self,
+        record: ContainerRecord,
+        process: ProcessRecord | None,
+        changes: cri.LinuxContainerResources,
+    ) -> None:
+        """Apply the fields that are set, and note them in the record.
+
+        Raises CriError, with nothing changed, if it uses more memory than a lowered limit.
+        """
+        wanted = cri.LinuxContainerResources()
+        wanted.CopyFrom(record.config.linux.resources)
+        wanted.MergeFrom(changes)
+        cgroup, limits = self.of_container(record), limits_of(wanted)
+        if process is not None and not process.finished_at:
+            if 0 < limits.memory < (used := cgroup.usage().working_set):
+                raise CriError(
+                    "failed_precondition",
+                    f"attempting to set container memory limit ({limits.memory}) "
+                    f"below current usage ({used})",
+                )
+            cgroup.update(limits)
+            if limits.memory and "memory" not in cgroup.controllers:
+                for pid in (process.pid, *process_table.descendants(process.pid)):
+                    with contextlib.suppress(ProcessLookupError, PermissionError):
+                        resources.limit_data(pid, _data_limit(limits.memory))
+        record.config.linux.resources.CopyFrom(wanted)
+
+    def update_sandbox(self, record: SandboxRecord, wanted: cri.LinuxContainerResources) -> None:
+        """Apply them, and note them in the record."""
+        with contextlib.suppress(FileNotFoundError):  # No container was started in it yet.
+            self.of_sandbox(record.id).update(_pod_limits(wanted))
+        record.config.linux.resources.CopyFrom(wanted)
+
+    def remove(self, sandbox_id: str) -> None:
+        """Of a sandbox whose containers have ended."""
+        if not self.of_sandbox(sandbox_id).remove():
+            log.warning("the cgroup of sandbox %s is busy: it goes with the node's", sandbox_id)
+
+
+def limits_of(wanted: cri.LinuxContainerResources) -> Limits:
+    """In CRI, 0 means not given and -1 no limit."""
+    default, memory = Limits(), max(0, wanted.memory_limit_in_bytes)
+    pids = wanted.unified.get("pids.max", "")
+    return Limits(
+        cpu_shares=wanted.cpu_shares or default.cpu_shares,
+        cpu_quota=max(0, wanted.cpu_quota),
+        cpu_period=wanted.cpu_period or default.cpu_period,
+        memory=memory,
+        swap=max(0, wanted.memory_swap_limit_in_bytes - memory),
+        pids=int(pids) if pids.isdecimal() else 0,
+    )
+
+
+def _pod_limits(wanted: cri.LinuxContainerResources) -> Limits:
+    limits = limits_of(wanted)
+    return limits if "pids.max" in wanted.unified else replace(limits, pids=POD_PIDS)
+
+
+def _data_limit(memory: int) -> int:
+    return min(2 * memory + DATA_MARGIN, 2**62)
+
+
+def _tasks_of_machine() -> int:
+    """RLIMIT_NPROC counts all threads of a user, who has at most these."""
+    return int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2])

@@ -1,0 +1,73 @@
+"""The shim's part in limiting resources: the node's cgroup, and a new process entering its own."""
+
+import contextlib
+import json
+import os
+import resource
+
+from podling.node.runtime.cgroups import delegation
+from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
+from podling.node.runtime.shim.process_files import ProcessFiles
+from podling.node.runtime.shim.protocol import Resources
+
+OPEN_FILES = 1024 * 1024
+
+
+def create_node_cgroup(files: ProcessFiles, marker: str) -> dict[str, str]:
+    """Make the cgroup of all pods if possible; returns the capabilities that describe it.
+
+    `cgroup`: `Cgroup.directories` as JSON; `cgroup_controllers`: such as `cpu memory pids`;
+    `cgroup_reason`: why some or all are missing.
+    """
+    name = f"podling-{marker[:13]}"
+    try:
+        node = delegation.find_parent(name) / name
+        files.save_cgroup(node.directories)  # First, so that no crash can leave it behind.
+        node.create(delegation.node_limits(), leaf=False)
+    except OSError as error:
+        return no_cgroup(str(error))
+    missing = ", ".join(each for each in CONTROLLERS if each not in node.controllers)
+    return {
+        "cgroup": json.dumps(node.directories),
+        "cgroup_controllers": " ".join(node.controllers),
+        "cgroup_reason": missing and f"cgroup controllers are not delegated: {missing}",
+    }
+
+
+def no_cgroup(reason: str) -> dict[str, str]:
+    """The capabilities of a node that has none."""
+    return {"cgroup": "{}", "cgroup_controllers": "", "cgroup_reason": reason}
+
+
+def allow_many_files() -> None:
+    """The shim holds several for each container, and servers expect a container engine's limit."""
+    _set_soft_limit(resource.RLIMIT_NOFILE, OPEN_FILES)
+
+
+def enter(resources: Resources) -> None:
+    """Between fork and exec, while the node's files are in sight. Raises OSError."""
+    if resources.oom_score_adj:
+        # Lowering it takes CAP_SYS_RESOURCE. Without, it stays the lowest among the pods.
+        with (
+            contextlib.suppress(PermissionError),
+            open("/proc/self/oom_score_adj", "wb", buffering=0) as file,
+        ):
+            file.write(b"%d" % resources.oom_score_adj)
+    if resources.data_bytes:
+        limit_data(os.getpid(), resources.data_bytes)
+    if resources.user_tasks:
+        tasks = _set_soft_limit(resource.RLIMIT_NPROC, resources.user_tasks)
+        resource.setrlimit(resource.RLIMIT_NPROC, (tasks, tasks))
+    Cgroup(resources.cgroup).join()
+
+
+def limit_data(pid: int, size: int) -> None:
+    """Set RLIMIT_DATA of a process, in bytes, so that it can be raised again. Raises OSError."""
+    _set_soft_limit(resource.RLIMIT_DATA, size, pid)
+
+
+def _set_soft_limit(kind: int, wanted: int, pid: int = 0) -> int:
+    _, hard = resource.prlimit(pid, kind)
+    soft = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+    resource.prlimit(pid, kind, (soft, hard))
+    return soft

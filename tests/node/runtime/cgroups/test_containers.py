@@ -1,0 +1,140 @@
+"""Containers in the cgroups of this machine, whatever their version; through CRI."""
+
+import os
+import signal
+from pathlib import Path
+from typing import Any
+
+import grpc.aio
+import pytest
+
+from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
+from podling.node.runtime.shim.leftovers import kill_leftovers
+from podling.node.runtime.shim.process_files import ProcessFiles
+from tests.node.runtime.launched import ShimProcess, alive
+from tests.node.runtime.served import Node
+from tests.waiting import until
+
+MIB = 1024 * 1024
+DAEMON = "(env -i setsid sleep 600 &); echo up; exec sleep 600"
+HOLD_32_MIB = "dd if=/dev/zero bs=32M count=1 | sleep 600"
+
+
+@pytest.fixture
+def root(shim: ShimProcess) -> Cgroup:
+    """The node's cgroup."""
+    cgroup = Cgroup(ProcessFiles(shim.state_dir).load_cgroup())
+    if cgroup.controllers != list(CONTROLLERS):
+        pytest.skip("no cgroup with the controllers cpu, memory and pids is delegated")
+    return cgroup
+
+
+def limited(**resources: Any) -> cri.LinuxContainerConfig:
+    return cri.LinuxContainerConfig(resources=cri.LinuxContainerResources(**resources))
+
+
+def exists(cgroup: Cgroup) -> bool:
+    return any(map(os.path.exists, cgroup.directories.values()))
+
+
+async def run(node: Node, root: Cgroup, script: str, **resources: Any) -> tuple[str, Cgroup]:
+    sandbox = await node.sandbox()
+    container = await node.create(sandbox, "sh", "-c", script, linux=limited(**resources))
+    await node.start_container(container)
+    return container, root / f"pod-{sandbox}" / container
+
+
+async def execute(node: Node, container: str, script: str) -> cri.ExecSyncResponse:
+    request = cri.ExecSyncRequest(container_id=container, cmd=["sh", "-c", script])
+    return await node.cri.ExecSync(request)
+
+
+async def update(node: Node, container: str, **resources: Any) -> None:
+    linux = cri.LinuxContainerResources(**resources)
+    await node.cri.UpdateContainerResources(
+        cri.UpdateContainerResourcesRequest(container_id=container, linux=linux)
+    )
+
+
+async def test_a_container_over_its_memory_limit_is_oom_killed(node: Node, root: Cgroup) -> None:
+    script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
+    container, cgroup = await run(node, root, script, memory_limit_in_bytes=128 * MIB)
+    status = await node.ended(container)
+    assert (status.exit_code, status.reason) == (137, "OOMKilled")
+    assert not exists(cgroup)
+
+
+async def test_a_cpu_limit_throttles(node: Node, root: Cgroup) -> None:
+    _, cgroup = await run(node, root, "while :; do :; done", cpu_quota=5000)
+    await until(lambda: cgroup.usage().throttled_periods > 1, "throttling")
+
+
+async def test_commands_share_the_limits_of_their_container(node: Node, root: Cgroup) -> None:
+    container, _ = await run(
+        node, root, "sleep 600", memory_limit_in_bytes=32 * MIB, oom_score_adj=900
+    )
+    assert (await execute(node, container, "cat /proc/self/oom_score_adj")).stdout == b"900\n"
+    greedy = await execute(node, container, "dd if=/dev/zero of=/dev/null bs=64M count=1")
+    assert greedy.exit_code == 137
+
+
+async def test_a_memory_limit_changes_but_not_to_below_usage(node: Node, root: Cgroup) -> None:
+    container, cgroup = await run(node, root, HOLD_32_MIB, memory_limit_in_bytes=64 * MIB)
+    await until(lambda: cgroup.usage().working_set > 32 * MIB, "the memory to be used")
+    file = "memory.max" if cgroup.unified else "memory.limit_in_bytes"
+    for limit in (128 * MIB, 48 * MIB):
+        await update(node, container, memory_limit_in_bytes=limit)
+        assert int(cgroup.read(file)) == limit
+    with pytest.raises(grpc.aio.AioRpcError, match="below current usage"):
+        await update(node, container, memory_limit_in_bytes=16 * MIB)
+    shown = (await node.status(container)).resources.linux
+    assert shown.memory_limit_in_bytes == int(cgroup.read(file)) == 48 * MIB
+
+
+async def test_a_fork_bomb_stays_in_its_pod_and_ends_with_it(node: Node, root: Cgroup) -> None:
+    few = cri.LinuxContainerResources(unified={"pids.max": "30"})
+    sandbox = await node.sandbox("bomb", linux=cri.LinuxPodSandboxConfig(resources=few))
+    # Of bounded depth, so that a broken limit fails this test and not the machine.
+    bomb = "f() { [ $1 = 7 ] || { f $(($1+1)) & f $(($1+1)) & }; exec sleep 600; }; f 0"
+    container = await node.create(sandbox, "bash", "-c", bomb)
+    await node.start_container(container)
+    await until(lambda: "fork: retry" in node.log(), "a fork to be refused")
+    pod = root / f"pod-{sandbox}"
+    processes = pod.processes()
+    assert 0 < len(processes) <= 30
+    assert (await node.ended(await node.run("sh", "-c", "true | true"))).exit_code == 0
+    await node.cri.StopPodSandbox(cri.StopPodSandboxRequest(pod_sandbox_id=sandbox))
+    assert not exists(pod)
+    await until(lambda: not any(map(alive, processes)), "all of it to end")
+
+
+@pytest.mark.parametrize("end", ["container stopped", "shim stopped", "shim killed"])
+async def test_no_daemon_and_no_cgroup_is_left(node: Node, root: Cgroup, end: str) -> None:
+    container, cgroup = await run(node, root, DAEMON)
+    await until(lambda: "up" in node.log(), "the daemon")
+    processes = cgroup.processes()
+    assert len(processes) >= 2
+    if end == "container stopped":
+        await node.cri.StopContainer(cri.StopContainerRequest(container_id=container))
+    elif end == "shim stopped":
+        node.shim.end(signal.SIGTERM)
+    else:
+        node.shim.end(signal.SIGKILL)
+        kill_leftovers(node.shim.state_dir)
+    assert not exists(cgroup if end == "container stopped" else root)
+    await until(lambda: not any(map(alive, processes)), "the daemon to end")
+
+
+async def test_without_cgroups_rlimits_stop_a_runaway(folder: Path) -> None:
+    node = Node(folder, ShimProcess(folder))
+    assert node.shim.start("no-cgroups")
+    try:
+        await node.start()
+        script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
+        linux = limited(memory_limit_in_bytes=128 * MIB)
+        assert (await node.ended(await node.run("sh", "-c", script, linux=linux))).exit_code == 1
+        assert "memory" in node.log()
+    finally:
+        await node.stop()
+        node.shim.close()
