@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
-        "podling(fresh=False, replicas=1, nodes=1): the cluster that this test wants; "
+        "podling(fresh=False, replicas=1, nodes=1, hollow_nodes=0): the cluster for this test; "
         "fresh=True makes one for this test alone",
     )
 

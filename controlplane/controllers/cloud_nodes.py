@@ -28,6 +28,9 @@ class CloudNodeController(Controller):
         node = self.owners.get(key)
         if node is None or meta.is_deleting(node):
             return DONE
+        provider_id = (node.get("spec") or {}).get("providerID")
+        if provider_id and not provider_id.startswith(f"{self._provider.name}://"):
+            return DONE  # of another provider, or hollow
         if conditions.status_of(node, "Ready") != conditions.TRUE:
             if key not in await self._provider.instances():
                 text = f"Deleting node {key} because it does not exist in the cloud provider"
@@ -36,7 +39,7 @@ class CloudNodeController(Controller):
                 return DONE
             return RequeueAfter(RECHECK)
         identity = f"{self._provider.name}://{key}"
-        if not (node.get("spec") or {}).get("providerID"):
+        if not provider_id:
             await self.context.client.patch(kinds.NODE, key, {"spec": {"providerID": identity}})
         return DONE
 

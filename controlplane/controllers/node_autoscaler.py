@@ -98,7 +98,7 @@ class NodeAutoscaler:
 
     async def _reconcile(self, _: str) -> Result:
         instances = await self._provider.instances()
-        nodes = {meta.name(node): node for node in self._nodes.objects()}
+        nodes = {name: node for name in instances if (node := self._nodes.get(name))}
         ready = [one for one in nodes.values() if conditions.status_of(one, "Ready") == "True"]
         waiting = [pod for pod in self._pods.by_index(NODE_INDEX, "") if is_unschedulable(pod)]
         on_their_way = instances.keys() - {meta.name(node) for node in ready}

@@ -6,7 +6,7 @@
 Silence is measured by our own steady clock from the last renewal that we saw, so that clocks of
 machines need not agree. Before a node is declared silent its lease is read once more: this process
 may have been the one that stood still. While every node is silent (it is more likely that we were
-cut off) no pod is evicted.
+cut off) no pod is evicted. A lease that lasts longer than the grace period is given its time.
 Source: the Kubernetes document "Nodes: heartbeats", pkg/controller/nodelifecycle.
 """
 
@@ -29,6 +29,8 @@ from podling.kube.objects.meta import Object
 log = logging.getLogger(__name__)
 
 LEASE_NAMESPACE = "kube-node-lease"
+LEASE_DURATION_MAX = 3600
+"""Seconds; no node is believed to be alive for longer without a renewal."""
 _REPORTED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 _SILENT = "Kubelet stopped posting node status."
 _NEVER = "Kubelet never posted node status."
@@ -84,6 +86,9 @@ class NodeLifecycleController:
         self._pods.add_index(NODE_INDEX, by_node)
         #: Node -> (last renewal as the lease says it, when we saw it by the loop's clock).
         self._renewals: dict[str, tuple[str, float]] = {}
+        #: Node -> seconds for which its lease says that it lasts.
+        self._durations: dict[str, int] = {}
+        self._evicting = True
         self._silent: set[str] = set()
         #: Silent nodes whose Ready=Unknown was seen: any later change is their kubelet's.
         self._declared: set[str] = set()
@@ -122,7 +127,9 @@ class NodeLifecycleController:
 
     def _heard(self, name: str, lease: Object) -> bool:
         """Take note of a lease; whether it was renewed since the last one."""
-        renewed = (lease.get("spec") or {}).get("renewTime") or ""
+        spec = lease.get("spec") or {}
+        renewed = spec.get("renewTime") or ""
+        self._durations[name] = min(spec.get("leaseDurationSeconds") or 0, LEASE_DURATION_MAX)
         known = self._renewals.get(name)
         if known is not None and known[0] == renewed:
             return False
@@ -134,12 +141,16 @@ class NodeLifecycleController:
         now = asyncio.get_running_loop().time()
         # A node that never renewed has the grace period from when it was first seen.
         _, seen = self._renewals.setdefault(name, ("", now))
-        return seen + self._grace - now
+        return seen + self._grace_of(name) - now
+
+    def _grace_of(self, name: str) -> float:
+        return max(self._grace, self._durations.get(name, 0))
 
     async def _reconcile(self, key: str) -> Result:
         node = self._nodes.get(key)
         if node is None:
             self._renewals.pop(key, None)
+            self._durations.pop(key, None)
             self._silent.discard(key)
             self._declared.discard(key)
             return DONE
@@ -148,8 +159,9 @@ class NodeLifecycleController:
             self._became_silent(key)
         else:
             self._became_audible(key)
+        self._decide_eviction()
         await self._apply(node, silent=key in self._silent)
-        return RequeueAfter(max(self._remaining(key), self._grace / 4))
+        return RequeueAfter(max(self._remaining(key), self._grace_of(key) / 4))
 
     async def _is_heard_after_all(self, name: str) -> bool:
         try:
@@ -161,31 +173,27 @@ class NodeLifecycleController:
     def _became_silent(self, name: str) -> None:
         if name in self._silent:
             return
-        log.warning("node %s has not renewed its lease for %.1f s", name, self._grace)
+        log.warning("node %s has not renewed its lease for %.1f s", name, self._grace_of(name))
         self._silent.add(name)
-        self._reconsider_others(name)
 
     def _became_audible(self, name: str) -> None:
         if name in self._silent:
             log.info("node %s renews its lease again", name)
             self._silent.discard(name)
             self._declared.discard(name)
-            self._reconsider_others(name)
 
-    def _reconsider_others(self, name: str) -> None:
+    def _decide_eviction(self) -> None:
         """Whether to evict depends on all nodes together."""
-        others = self._nodes.keys()
-        for other in others:
-            if other != name:
-                self._reconciler.enqueue(other)
-
-    def _may_evict(self) -> bool:
-        names = self._nodes.keys()
-        return any(name not in self._silent for name in names)
+        evicting = len(self._silent) < len(self._nodes)
+        if evicting != self._evicting:
+            self._evicting = evicting
+            names = self._nodes.keys()
+            for name in names:
+                self._reconciler.enqueue(name)
 
     async def _apply(self, node: Object, *, silent: bool) -> None:
         name, now = meta.name(node), self._context.clock()
-        plan = plan_node(node, silent=silent, evict=self._may_evict(), now=now)
+        plan = plan_node(node, silent=silent, evict=self._evicting, now=now)
         if plan.conditions is not None:
             status = {**(node.get("status") or {}), "conditions": plan.conditions}
             node = await self._client.update(kinds.NODE, {**node, "status": status}, "status")

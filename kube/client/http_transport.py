@@ -65,6 +65,8 @@ class HttpTransportConfig:
     connect_timeout_cap: float = 16.0
     handshakes: int = 4
     """Connections that are being made at a time."""
+    max_requests: int = 1024
+    """Requests in flight, streams not counted; the timeout of any further one has not begun."""
     keep_alive: float = 60.0
     """How long an unused connection is kept."""
     probe_interval: float = 1.0
@@ -223,6 +225,7 @@ class HttpTransport:
         self._server: _Server | None = None
         self._connect_timeout = self._config.connect_timeout
         self._handshakes = asyncio.Semaphore(self._config.handshakes)
+        self._requests = asyncio.Semaphore(self._config.max_requests)
         self._complained: set[str] = set()
         """Endpoints whose failure was logged since their last answer."""
         #: Servers that were left and whose connections are being aborted.
@@ -238,7 +241,8 @@ class HttpTransport:
         return self._endpoints[self._chosen]
 
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
-        return await self._deliver(request, timeout, _read)
+        async with self._requests:
+            return await self._deliver(request, timeout, _read)
 
     async def stream(self, request: HttpRequest, *, timeout: float) -> _Stream:
         stream = await self._deliver(request, timeout, _open_stream)
@@ -337,7 +341,7 @@ class HttpTransport:
                 await asyncio.sleep(self._config.probe_interval - quiet)
                 continue
             try:
-                await self.request(PROBE, timeout=self._config.probe_timeout)
+                await self._deliver(PROBE, self._config.probe_timeout, _read)
             except TransportError as error:
                 # The request has drawn the consequences already.
                 log.info("API server did not answer a probe: %s", error)

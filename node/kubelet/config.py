@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import grpc.aio
+
 from podling.node.kubelet.planning.restart_policy import DelayRange
 
 
@@ -12,8 +14,8 @@ class KubeletConfig:
     """The configuration of a kubelet. Times in seconds; defaults are upstream's."""
 
     node_name: str
-    runtime_socket: str
-    """Path of the CRI socket."""
+    runtime_socket: str | grpc.aio.Channel
+    """Path of the CRI socket, or a channel to the runtime."""
     root_directory: Path
     """Holds the pods' volumes."""
     log_directory: Path
@@ -40,6 +42,10 @@ class KubeletConfig:
     labels: Mapping[str, str] = field(default_factory=dict)
     provider_id: str = ""
     """`spec.providerID` of a new Node; empty: a controller may set it."""
+    pod_cidr: str = ""
+    """`spec.podCIDR` of a new Node; empty: a controller assigns one."""
+    hollow: bool = False
+    """For a simulated runtime: no volumes, no logs, no node API, and probes that succeed."""
     capacity: Mapping[str, str] = field(default_factory=dict)
     """Amounts that replace those of the machine, such as `cpu: "4"`."""
     hidden_directory: Path | None = None
@@ -49,6 +55,8 @@ class KubeletConfig:
     """kubeletVersion, as `kubectl get nodes` shows it."""
     lease_duration: float = 40.0
     lease_renew_interval: float = 10.0
+    lease_renew_offset: float = 0.0
+    """Shifts the renewals, which otherwise all nodes of a machine make at the same time."""
     status_interval: float = 300.0
     """Between two reports in which nothing changed."""
     crash_loop: DelayRange = DelayRange()  # noqa: RUF009 - frozen

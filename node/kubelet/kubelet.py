@@ -34,6 +34,7 @@ from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
 from podling.node.kubelet.cri.usage_meter import UsageMeter
+from podling.node.kubelet.hollow import HollowLogDirectory, HollowProber
 from podling.node.kubelet.logs.container_logs import ContainerLogs
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
@@ -102,10 +103,12 @@ class Kubelet:
         # What a new Node lacks longest; said when it is registered, so that it is written once.
         self._readiness = Readiness(False, "KubeletNotReady", NO_POD_CIDR)
         capacity = node_object.capacity(self._machine, config.max_pods, config.capacity)
-        self._facts = NodeFacts(host_ips=config.addresses, allocatable=capacity)
+        self._facts = NodeFacts(
+            host_ips=config.addresses, allocatable=capacity, hollow=config.hollow
+        )
         self._runtime_version = ""
         self._services = informers.informer(kinds.SERVICE)
-        self._services.add_index(BY_NAMESPACE, lambda service: [meta.namespace(service)])
+        self._services.add_index(BY_NAMESPACE, _by_namespace)
 
         self._own_node = informers.informer(
             kinds.NODE, field_selector=f"metadata.name={config.node_name}"
@@ -123,7 +126,7 @@ class Kubelet:
         )
         self._recorder = EventRecorder(client, "kubelet", clock, host=config.node_name)
         self._status = StatusManager(client, rng)
-        self._prober = Prober(self._runtime)
+        self._prober = (HollowProber if config.hollow else Prober)(self._runtime)
         turns = OwnConnections(rng) if mounted else SharedConnections(WATCHES)
         self._objects = ObjectSource(mounted or client, rng, turns)
         self._pods = PodWorkers(
@@ -139,6 +142,7 @@ class Kubelet:
             clock,
             duration=config.lease_duration,
             interval=config.lease_renew_interval,
+            offset=config.lease_renew_offset,
         )
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
@@ -214,7 +218,7 @@ class Kubelet:
     def _tell_of_open_folder(self) -> None:
         """Podling's own runtime hides the cluster's folder from pods, or says why it cannot."""
         node = self._own_node.get(self._config.node_name)
-        if node is not None and not self._facts.mounts_files:
+        if node is not None and not (self._facts.mounts_files or self._config.hollow):
             why = self._facts.capabilities.get("mount_namespace_reason", "")
             self._recorder.event(node, "Warning", "ClusterFolderNotHidden", f"{NOT_HIDDEN}: {why}")
 
@@ -247,7 +251,8 @@ class Kubelet:
                 self._not_ready(conditions.message or "the container runtime is not ready")
                 return False
             self._facts.capabilities = conditions.capabilities
-            await self._api.start(self._facts.host_ips[0])
+            if not self._config.hollow:
+                await self._api.start(self._facts.host_ips[0])
         except RuntimeCallError as error:
             self._not_ready(f"the container runtime refused {error.call}: {error}")
             return False
@@ -320,7 +325,9 @@ class Kubelet:
             recorder=self._recorder,
             facts=self._facts,
             clock=self._clock,
-            logs=LogDirectory(self._config.log_directory),
+            logs=(HollowLogDirectory if self._config.hollow else LogDirectory)(
+                self._config.log_directory
+            ),
         )
         return WorkerSettings(
             tools, self._cache, self._status, self._config.crash_loop, self._config.settle_time
@@ -334,7 +341,7 @@ class Kubelet:
             self._clock,
             self._rng,
             extra_labels=dict(self._config.labels),
-            provider_id=self._config.provider_id,
+            spec=node_object.spec(self._config.provider_id, self._config.pod_cidr),
             interval=self._config.status_interval,
         )
 
@@ -349,3 +356,7 @@ class Kubelet:
         meter = UsageMeter(self._config.node_name, self._runtime, self._clock)
         tokens = TokenAccess(self._client, self._config.node_name)
         return NodeApi(config, self._logs, streams, self._pods.pods, meter, tokens, metrics)
+
+
+def _by_namespace(service: Object) -> list[str]:
+    return [meta.namespace(service)]

@@ -8,7 +8,7 @@ from click.core import ParameterSource
 
 from podling.aiokit import ids
 from podling.cli.options import directory
-from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_file import HOLLOW_NODES_MAX, Cluster
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 from podling.launcher.local_cluster import ClusterSpec, LocalCluster
@@ -28,6 +28,11 @@ def local_cluster(layout: Layout) -> LocalCluster:
     default=0,
     type=click.IntRange(0, 64),
     help="Start more nodes, up to so many, while pods fit nowhere.",
+)
+@click.option(
+    "--hollow-nodes",
+    type=click.IntRange(0, HOLLOW_NODES_MAX),
+    help="Simulated nodes beside the real ones: their pods become Ready, but nothing runs.",
 )
 @click.option(
     "--timings",

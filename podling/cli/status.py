@@ -6,6 +6,7 @@ from collections.abc import Sequence
 import click
 
 from podling.cli.options import directory
+from podling.launcher.cluster_file import HOLLOW_NODES
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 from podling.launcher.status import ClusterStatus, observe
@@ -37,6 +38,9 @@ def _text(seen: ClusterStatus) -> str:
     for node in seen.nodes:
         pid, shim = (str(number or "-") for number in (node.pid, node.shim_pid))
         nodes.append((node.name, node.ready, node.address, pid, shim))
+    if hollow := seen.hollow_nodes:
+        ready = f"{hollow.ready}/{hollow.count}"
+        nodes.append((HOLLOW_NODES, ready, "-", str(hollow.pid or "-"), "-"))
     title = f"cluster in {seen.directory}, API at {seen.api_url}"
     return "\n".join([title, "", *_aligned(replicas), "", *_aligned(nodes)])
 

@@ -64,6 +64,10 @@ class Asking:
 
     def get(self, address: str, port: int, path: str) -> bytes:
         """The body of a 200 answer; raises ProbeError."""
+        return self.request("GET", address, port, path)
+
+    def request(self, method: str, address: str, port: int, path: str) -> bytes:
+        """As `get`, for any method that needs no body."""
         connection = self._connections.get((address, port))
         if connection is None:
             connection = http.client.HTTPSConnection(
@@ -71,7 +75,7 @@ class Asking:
             )
             self._connections[address, port] = connection
         try:
-            connection.request("GET", path)
+            connection.request(method, path)
             response = connection.getresponse()
             body = response.read()
         except (OSError, http.client.HTTPException) as error:

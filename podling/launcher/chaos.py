@@ -13,7 +13,7 @@ from typing import Any
 
 from podling.kube.kinds import POD
 from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import Cluster, member_of, shim_of, store_of
+from podling.launcher.cluster_file import HOLLOW_NODES, Cluster, member_of, shim_of, store_of
 from podling.launcher.errors import LauncherError
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.status import observe
@@ -110,6 +110,8 @@ class Chaos:
         if target in {node.name for node in cluster.nodes}:
             # The agent first, lest it sees its shim die and says so.
             return Target(target, (target, shim_of(target)), node=target)
+        if target == HOLLOW_NODES and cluster.hollow_nodes:
+            return Target(target, (target,))
         if target.startswith("pod/"):
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
         known = dict.fromkeys(map(member_of, cluster.process_names))
@@ -144,6 +146,8 @@ class Chaos:
         if not containers:
             raise ChaosError(f"pod {namespace}/{name} runs no container now")
         node = pod["spec"]["nodeName"]
+        if node in cluster.hollow_node_names:
+            raise ChaosError(f"pod {namespace}/{name} has no processes: {node} is a hollow node")
         return Target(f"pod {namespace}/{name} on {node}", node=node, containers=containers)
 
     def _signal(self, hit: Target, number: signal.Signals) -> None:

@@ -20,6 +20,10 @@ from podling.launcher.timings import PROFILES
 VERSION = 1
 SHIM_SUFFIX = "-shim"
 STORE_SUFFIX = "-store"
+HOLLOW_NODES = "hollow-nodes"
+"""The process of all hollow nodes, and its identity."""
+HOLLOW_LABEL = "podling.io/hollow"
+HOLLOW_NODES_MAX = 20_000
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be parted into services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
@@ -80,6 +84,8 @@ class Cluster:
     nodes: tuple[NodeEntry, ...]
     max_nodes: int = 0
     """Nodes that the autoscaler may have, those of the beginning included; 0: none are added."""
+    hollow_nodes: int = 0
+    """Simulated nodes, all in one process."""
     established: bool = False
     """Whether all was Ready once. From then on each replica has a log, and an empty data directory
     is a loss, which must not take part under the old name."""
@@ -106,7 +112,12 @@ class Cluster:
             *(replica.name for replica in self.replicas),
             *(shim_of(node.name) for node in self.nodes),
             *(node.name for node in self.nodes),
+            *([HOLLOW_NODES] if self.hollow_nodes else []),
         )
+
+    @property
+    def hollow_node_names(self) -> tuple[str, ...]:
+        return tuple(f"hollow-{number}" for number in range(1, self.hollow_nodes + 1))
 
     def replica(self, name: str) -> ReplicaEntry:
         return _named(self.replicas, name)
@@ -182,6 +193,8 @@ def _check(cluster: Cluster) -> None:
             raise ValueError(f"{name!r} cannot be a name")
     if not cluster.replicas:
         raise ValueError("there is no replica")
+    if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
+        raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
     if cluster.timings not in PROFILES:
         raise ValueError(f"timings {cluster.timings!r} are none of {', '.join(sorted(PROFILES))}")
     if ipaddress.ip_network(cluster.network).prefixlen > NETWORK_PREFIX_MAX:

@@ -8,7 +8,7 @@ import yaml
 
 from podling.aiokit.clock import WallClock
 from podling.launcher.certificates import Authority, Subject, ensure_token_key
-from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_file import HOLLOW_NODES, Cluster
 from podling.launcher.layout import ADMIN, Layout
 from podling.launcher.private_files import write_private
 
@@ -70,6 +70,8 @@ def _identities(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
         addresses = [replica.address, cluster.api_address, "127.0.0.1", service]
         names = [replica.name, *API_HOST_NAMES]
         yield replica.name, Subject(replica.name, [REPLICAS], addresses, names)
+    if cluster.hollow_nodes:
+        yield HOLLOW_NODES, Subject("podling:hollow-nodes")
     for node in cluster.nodes:
         yield (
             node.name,

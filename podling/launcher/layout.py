@@ -10,6 +10,7 @@ data/NAME/                   a replica's log and snapshots; a node's pods and th
 data/volumes/DRIVER/         the volumes that claims are bound to
 logs/NAME.log                what each process says
 run/NAME.lock                held by the running process, holds its pid
+run/NAME.ready               holds the pid of a process without a port, once it is ready
 run/NAME.busy                held by who writes a file that several write
 run/*.sock                   sockets between processes of this machine
 """
@@ -85,6 +86,9 @@ class Layout:
 
     def lock(self, name: str) -> Path:
         return self.root / "run" / f"{name}.lock"
+
+    def ready(self, name: str) -> Path:
+        return self.root / "run" / f"{name}.ready"
 
     def busy(self, name: str) -> Path:
         """A lock that is held for a moment, by who writes (`private_files.locked`)."""

@@ -17,9 +17,9 @@ from typing import Any, BinaryIO
 
 from podling.aiokit import ids
 from podling.kube.objects import conditions, meta
-from podling.launcher import addresses, cluster_file
+from podling.launcher import addresses, cluster_file, hollow_nodes
 from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import STORE_SUFFIX, Cluster
+from podling.launcher.cluster_file import HOLLOW_NODES, STORE_SUFFIX, Cluster
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import (
     fork_client,
@@ -65,6 +65,8 @@ class ClusterSpec:
     nodes: int = 3
     timings: str = "local"
     max_nodes: int = 0
+    hollow_nodes: int | None = None
+    """Also changes a cluster that exists; None: as many as it has."""
 
 
 class LocalCluster:
@@ -104,10 +106,13 @@ class LocalCluster:
         deadline = Deadline(timeout)
         with self._one_at_a_time(deadline):
             cluster, listener = self._load_or_design(spec)
+            cluster = self._reconfigure(cluster, spec)
             self._start_fork_server(cluster, listener, tether, deadline)
             for text in self._fork.ensure_credentials():
                 self._say(text)
             self._wait_ready(cluster, deadline)
+            if cluster.established and spec.hollow_nodes is not None:
+                hollow_nodes.delete_surplus(self.layout, cluster)
             if self._fork_server is not None and (address := warm_server.address()):
                 self._fork.keep_warm(address)
             if not cluster.established:
@@ -129,7 +134,7 @@ class LocalCluster:
             return
         with self._one_at_a_time(Deadline(DOWN_SECONDS)):
             running = self._running()
-            nodes = [name for name in running if name.startswith("node-")]
+            nodes = [name for name in running if name.startswith(("node-", HOLLOW_NODES))]
             self._say("stopping the nodes and their pods")
             self._stop(nodes)
             self._say("stopping the replicas")
@@ -180,6 +185,14 @@ class LocalCluster:
         cluster = dataclasses.replace(cluster, max_nodes=spec.max_nodes)
         cluster_file.save(cluster, self.layout.cluster_file)
         return cluster, listener
+
+    def _reconfigure(self, cluster: Cluster, spec: ClusterSpec) -> Cluster:
+        """Apply what `spec` changes, and stop the processes that have to read it again."""
+        if spec.hollow_nodes is not None and spec.hollow_nodes != cluster.hollow_nodes:
+            self._stop([HOLLOW_NODES])
+            cluster = dataclasses.replace(cluster, hollow_nodes=spec.hollow_nodes)
+            cluster_file.save(cluster, self.layout.cluster_file)
+        return cluster
 
     def _start_fork_server(
         self,
@@ -257,10 +270,13 @@ class LocalCluster:
             # Looked at again each time: what was just killed may still have been there before.
             self._start_missing(cluster, started)
             self._check_not_paused(cluster)
+            if cluster.hollow_nodes and not hollow_nodes.are_ready(self.layout):
+                waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
+                return False
             try:
                 for replica in cluster.replicas:
                     ask.get(replica.address, replica.api_port, "/readyz")
-                nodes = ask.get_json(cluster.api_address, cluster.api_port, "/api/v1/nodes")
+                nodes = ask.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
                 unready = unready_nodes(nodes, [node.name for node in cluster.nodes])
                 if cluster.established and not unready:
                     # A node's condition may be older than this life of it.

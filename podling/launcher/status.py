@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from podling.kube.objects import conditions, meta
-from podling.launcher import cluster_file
+from podling.launcher import cluster_file, hollow_nodes
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import (
     Cluster,
@@ -19,6 +19,7 @@ from podling.launcher.cluster_file import (
     store_of,
 )
 from podling.launcher.forking import process_lock
+from podling.launcher.hollow_nodes import HollowNodesState
 from podling.launcher.layout import Layout
 
 ASK_SECONDS = 1.0
@@ -55,6 +56,7 @@ class ClusterStatus:
     api_url: str
     replicas: tuple[ReplicaState, ...]
     nodes: tuple[NodeState, ...]
+    hollow_nodes: HollowNodesState | None = None
 
     def to_json(self) -> dict[str, Any]:
         return dataclasses.asdict(self)
@@ -75,7 +77,8 @@ def observe(layout: Layout) -> ClusterStatus:
         readiness = pool.submit(_readiness, cluster, probe).result()
         replicas = tuple(future.result() for future in asked)
     nodes = tuple(_node(layout, node, readiness) for node in cluster.nodes)
-    return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes)
+    hollow = hollow_nodes.observe(layout, cluster)
+    return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow)
 
 
 def _pid(layout: Layout, name: str) -> int | None:
@@ -99,7 +102,9 @@ def _replica(layout: Layout, probe: ApiProbe, replica: ReplicaEntry) -> ReplicaS
 def _readiness(cluster: Cluster, probe: ApiProbe) -> dict[str, str]:
     """Each node's Ready condition; empty where no API server answers."""
     try:
-        nodes = probe.get_json(cluster.api_address, cluster.api_port, "/api/v1/nodes", ASK_SECONDS)
+        nodes = probe.get_json(
+            cluster.api_address, cluster.api_port, hollow_nodes.REAL, ASK_SECONDS
+        )
     except ProbeError:
         return {}
     return {meta.name(node): conditions.status_of(node, "Ready") for node in nodes["items"]}

@@ -2,7 +2,7 @@
 
 import ssl
 
-from podling.kube.client.http_transport import HttpTransport
+from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
 from podling.launcher.cluster_file import Cluster
 from podling.launcher.layout import Layout
 
@@ -15,7 +15,11 @@ def client_context(layout: Layout, identity: str) -> ssl.SSLContext:
 
 
 def replicas_transport(
-    layout: Layout, cluster: Cluster, identity: str, first: int = 0
+    layout: Layout,
+    cluster: Cluster,
+    identity: str,
+    first: int = 0,
+    config: HttpTransportConfig | None = None,
 ) -> HttpTransport:
     """To whichever replica answers, each at its own address.
 
@@ -24,4 +28,4 @@ def replicas_transport(
     endpoints = [f"https://{r.address}:{r.api_port}" for r in cluster.replicas]
     start = first % len(endpoints)
     rotated = [*endpoints[start:], *endpoints[:start]]
-    return HttpTransport(rotated, client_context(layout, identity))
+    return HttpTransport(rotated, client_context(layout, identity), config)

@@ -61,9 +61,8 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         self._clock = clock
         self._last_time = 0
         self._ids = itertools.count(1)
-        self._addresses = (
-            str(address) for address in itertools.islice(ip_network(pod_cidr).hosts(), 1, None)
-        )
+        self._network = ip_network(pod_cidr)
+        self._last_host = 0
         self._server: grpc.aio.Server | None = None
         self._readers: set[asyncio.Queue[cri.ContainerEventResponse]] = set()
         self._refusals: dict[str, tuple[grpc.StatusCode, str]] = {}
@@ -194,7 +193,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             metadata=config.metadata,
             state=cri.SANDBOX_READY,
             created_at=self._now(),
-            network=cri.PodSandboxNetworkStatus(ip=next(self._addresses)),
+            network=cri.PodSandboxNetworkStatus(ip=await self._allocate_address(context)),
             runtime_handler=request.runtime_handler,
             labels=config.labels,
             annotations=config.annotations,
@@ -375,6 +374,17 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             if container_id in sandbox.containers:
                 return sandbox, sandbox.containers[container_id]
         await context.abort(grpc.StatusCode.NOT_FOUND, f"no container {container_id}")
+        raise AssertionError("abort does not return")
+
+    async def _allocate_address(self, context: Context) -> str:
+        """The next free one, round robin; the first of the network is the node's."""
+        taken = {sandbox.status.network.ip for sandbox in self.sandboxes.values()}
+        hosts = self._network.num_addresses - 3
+        for _ in range(hosts):
+            self._last_host = self._last_host % hosts + 1
+            if (address := str(self._network[1 + self._last_host])) not in taken:
+                return address
+        await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, f"{self._network} is used up")
         raise AssertionError("abort does not return")
 
     def _sandbox_of(self, container_id: str) -> MemorySandbox:

@@ -5,6 +5,7 @@ import os
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from podling.aiokit import ids
 from podling.launcher.errors import LauncherError
@@ -22,26 +23,29 @@ class Clusters:
         self._write: int | None = write
         # ... and not with the last worker that a test forked and forgot.
         os.register_at_fork(after_in_child=self._cut_tether)
-        self._shared: dict[tuple[int, int], TestCluster] = {}
-        self._failed: dict[tuple[int, int], LauncherError] = {}
+        self._shared: dict[ClusterSpec, TestCluster] = {}
+        self._failed: dict[ClusterSpec, LauncherError] = {}
 
-    def shared(self, replicas: int = 1, nodes: int = 1) -> TestCluster:
-        """The one cluster of that size that tests share; raises LauncherError."""
-        size = (replicas, nodes)
+    def shared(self, replicas: int = 1, nodes: int = 1, **options: Any) -> TestCluster:
+        """The one cluster of that size that tests share; raises LauncherError.
+
+        `options` are further fields of `ClusterSpec`, such as `hollow_nodes`.
+        """
+        size = ClusterSpec(replicas, nodes, **options)
         if size in self._failed:  # the next test need not wait as long to hear the same
             raise LauncherError(f"it did not start for an earlier test: {self._failed[size]}")
         if size not in self._shared:
             try:
-                self._shared[size] = self._make(*size)
+                self._shared[size] = self._make(size)
             except LauncherError as error:
                 self._failed[size] = error
                 raise
         return self._shared[size]
 
     @contextlib.contextmanager
-    def fresh(self, replicas: int = 3, nodes: int = 3) -> Iterator[TestCluster]:
+    def fresh(self, replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator[TestCluster]:
         """A cluster for one test."""
-        cluster = self._make(replicas, nodes)
+        cluster = self._make(ClusterSpec(replicas, nodes, **options))
         try:
             yield cluster
         finally:
@@ -61,13 +65,13 @@ class Clusters:
             os.close(self._write)
             self._write = None
 
-    def _make(self, replicas: int, nodes: int) -> TestCluster:
+    def _make(self, spec: ClusterSpec) -> TestCluster:
         # Short, because sockets live below it.
         root = Path(tempfile.mkdtemp(prefix="podling-"))
         launcher = LocalCluster(Layout.at(root), ids.system_rng(), _quiet)
         cluster = TestCluster(launcher, self._read, ids.system_rng())
         try:
-            cluster.up(ClusterSpec(replicas, nodes))
+            cluster.up(spec)
         except BaseException:
             cluster.remove()
             raise

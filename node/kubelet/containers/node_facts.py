@@ -21,6 +21,8 @@ class NodeFacts:
     allocatable: dict[str, str] = field(default_factory=dict)
     capabilities: Object = field(default_factory=dict)
     """What the runtime can do for a pod."""
+    hollow: bool = False
+    """The runtime is simulated: nothing is to be made on the machine for a pod."""
     runtime_handlers: list[Object] = field(default_factory=list)
     """As in a Node's status."""
     seccomp_directory: str = ""
@@ -47,7 +49,7 @@ class NodeFacts:
 
         Podling's runtime reports it where it cannot; other runtimes always can.
         """
-        return bool(self.capabilities.get("mount_namespace") != "none")
+        return not self.hollow and self.capabilities.get("mount_namespace") != "none"
 
 
 class Recorder(Protocol):

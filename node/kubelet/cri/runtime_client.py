@@ -77,19 +77,16 @@ class StreamsWanted:
 class RuntimeClient:
     """One connection to one runtime."""
 
-    def __init__(self, socket: str, clock: WallClock, *, call_timeout: float = 10.0) -> None:
-        """`socket` is a path; `call_timeout` in seconds, for calls that do not wait for a pod."""
+    def __init__(
+        self, socket: str | grpc.aio.Channel, clock: WallClock, *, call_timeout: float = 10.0
+    ) -> None:
+        """`socket`: a path, or a channel, which `close` closes.
+
+        `call_timeout` is in seconds, for calls that do not wait for a pod.
+        """
         self._clock = clock
         self._timeout = call_timeout
-        self._channel = grpc.aio.insecure_channel(
-            f"unix:{socket}",
-            options=[
-                ("grpc.max_receive_message_length", MAX_MESSAGE),
-                ("grpc.initial_reconnect_backoff_ms", 50),
-                ("grpc.min_reconnect_backoff_ms", 50),
-                ("grpc.max_reconnect_backoff_ms", 1000),
-            ],
-        )
+        self._channel = _connect(socket) if isinstance(socket, str) else socket
         self._runtime = api_pb2_grpc.RuntimeServiceStub(self._channel)
         self._images = api_pb2_grpc.ImageServiceStub(self._channel)
 
@@ -308,6 +305,16 @@ class RuntimeClient:
             raise _translated("GetContainerEvents", error) from None
         finally:
             stream.cancel()
+
+
+def _connect(socket: str) -> grpc.aio.Channel:
+    options = [
+        ("grpc.max_receive_message_length", MAX_MESSAGE),
+        ("grpc.initial_reconnect_backoff_ms", 50),
+        ("grpc.min_reconnect_backoff_ms", 50),
+        ("grpc.max_reconnect_backoff_ms", 1000),
+    ]
+    return grpc.aio.insecure_channel(f"unix:{socket}", options=options)
 
 
 def _event(event: cri.ContainerEventResponse) -> RuntimeEvent:

@@ -98,20 +98,25 @@ def grace_period(pod: Object) -> int:
 
 def without_api_access(pod: Object) -> Object:
     """The pod without the volume that admission gave it for the API server, if it has one."""
+    return without_volumes(pod, API_ACCESS)
+
+
+def without_volumes(pod: Object, prefix: str = "") -> Object:
+    """The pod without the volumes whose names begin with `prefix`, and without their mounts."""
     volumes = pod["spec"].get("volumes") or []
-    kept = [volume for volume in volumes if not volume["name"].startswith(API_ACCESS)]
+    kept = [volume for volume in volumes if not volume["name"].startswith(prefix)]
     if len(kept) == len(volumes):
         return pod
     spec = {**pod["spec"], "volumes": kept}
     for field in STATUSES:
         if field in spec:
-            spec[field] = [_without_api_access(container) for container in spec[field]]
+            spec[field] = [_without_mounts(container, prefix) for container in spec[field]]
     return {**pod, "spec": spec}
 
 
-def _without_api_access(spec: Object) -> Object:
+def _without_mounts(spec: Object, prefix: str) -> Object:
     mounts = spec.get("volumeMounts") or []
-    kept = [mount for mount in mounts if not mount["name"].startswith(API_ACCESS)]
+    kept = [mount for mount in mounts if not mount["name"].startswith(prefix)]
     return {**spec, "volumeMounts": kept}
 
 

@@ -156,6 +156,8 @@ class PodActions:
             message = f"Failed to create pod sandbox: {error}"
             self.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError("", Waiting("ContainerCreating", message)) from None
+        if facts.hollow:
+            return
         if fields := unsupported_fields.ignored(pod, facts.lacking(handler)):
             self.event(
                 pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
@@ -260,6 +262,8 @@ class PodActions:
 
     def _mountable(self, pod: Object, handler: str = "") -> Object:
         """The pod without what it got unasked, where the node cannot give it."""
+        if self._tools.facts.hollow:
+            return pod_spec.without_volumes(pod)
         mounts = self._tools.facts.mounts_files_at(handler)
         return pod if mounts else pod_spec.without_api_access(pod)
 

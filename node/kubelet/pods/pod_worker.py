@@ -93,8 +93,9 @@ class PodWorker:
         """The volumes show what they should, as far as is known."""
         self._prepare_at = math.inf
         """When to try again to update volumes that are in use."""
+        mounted = () if self._tools.facts.hollow else references.of_volumes(pod)
         self._objects = self._tools.objects.follow(
-            meta.namespace(pod), references.of_volumes(pod), self._volumes_changed
+            meta.namespace(pod), mounted, self._volumes_changed
         )
         self._tokens = self._tools.tokens()
         self._certificates = self._tools.certificates()

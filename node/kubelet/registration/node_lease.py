@@ -26,14 +26,22 @@ class NodeLease:
     """A component, except that `start` takes the uid of its Node."""
 
     def __init__(
-        self, client: Client, node_name: str, clock: WallClock, *, duration: float, interval: float
+        self,
+        client: Client,
+        node_name: str,
+        clock: WallClock,
+        *,
+        duration: float,
+        interval: float,
+        offset: float,
     ) -> None:
-        """`duration` and `interval` in seconds; the first is what is promised in the Lease."""
+        """Seconds: that the Lease lasts, between two renewals, and by which those are shifted."""
         self._client = client
         self._node_name = node_name
         self._clock = clock
         self._duration = duration
         self._interval = interval
+        self._offset = offset
         self._lease: Object | None = None
         self._tasks = TaskSet("node-lease")
 
@@ -55,7 +63,8 @@ class NodeLease:
                 why = str(error) or "no API server answered in time"
                 log.warning("cannot renew the lease of node %s: %s", self._node_name, why)
                 self._lease = None
-            await asyncio.sleep(next_beat(loop.time(), self._interval) - loop.time())
+            now = loop.time() - self._offset
+            await asyncio.sleep(next_beat(now, self._interval) - now)
 
     async def _renew(self, node_uid: str) -> Object:
         try:

@@ -86,6 +86,12 @@ def labels(report: NodeReport) -> dict[str, str]:
     }
 
 
+def spec(provider_id: str, pod_cidr: str) -> Object:
+    """The spec to register with; what is empty is left to the controllers."""
+    found: Object = {"providerID": provider_id} if provider_id else {}
+    return found | ({"podCIDR": pod_cidr, "podCIDRs": [pod_cidr]} if pod_cidr else {})
+
+
 def status(report: NodeReport, previous: Object, now: float) -> Object:
     """The status to report; `previous` is what the API has."""
     machine = report.machine

@@ -38,7 +38,7 @@ class NodeStatus:
         rng: Random,
         *,
         extra_labels: dict[str, str],
-        provider_id: str,
+        spec: Object,
         interval: float,
     ) -> None:
         """`node`: the informer of this node alone; `interval`: seconds between idle reports."""
@@ -47,7 +47,7 @@ class NodeStatus:
         self._report = report
         self._clock = clock
         self._labels = extra_labels
-        self._provider_id = provider_id
+        self._spec = spec
         self._interval = interval
         self._reported_at = 0.0
         self._uid = ""
@@ -118,7 +118,7 @@ class NodeStatus:
                 "name": report.name,
                 "labels": node_object.labels(report) | self._labels,
             },
-            "spec": {"providerID": self._provider_id} if self._provider_id else {},
+            "spec": self._spec,
             "status": node_object.status(report, {}, now),
         }
         try:

@@ -24,7 +24,7 @@ from setproctitle import setproctitle
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.launcher import cluster_file, credentials
-from podling.launcher.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.launcher.forking import fork_server, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
@@ -106,6 +106,8 @@ def _program(cluster: Cluster, name: str) -> str:
         return "store_process"
     if name.endswith(SHIM_SUFFIX):
         return "shim_process"
+    if name == HOLLOW_NODES:
+        return "hollow_process"
     if any(replica.name == name for replica in cluster.replicas):
         return "server_process"
     cluster.node(name)

@@ -7,6 +7,7 @@ import pytest
 
 from podling.aiokit.clock import system_wall_clock
 from podling.node.kubelet.cri.runtime_client import RuntimeClient
+from podling.simulate.inprocess_channel import channel_to
 from podling.simulate.runtime import MemoryRuntime
 from tests.contract.container_runtime import RuntimeContract
 
@@ -35,3 +36,12 @@ class TestMemoryRuntime(RuntimeContract):
             yield RunningMemory(client, Path(path) / "logs", runtime)
             await client.close()
             await runtime.stop()
+
+
+class TestMemoryRuntimeInProcess(RuntimeContract):
+    @pytest.fixture
+    async def running(self, tmp_path: Path) -> AsyncIterator[RunningMemory]:
+        runtime = MemoryRuntime(system_wall_clock)
+        client = RuntimeClient(channel_to(runtime), system_wall_clock)
+        yield RunningMemory(client, tmp_path, runtime)
+        await client.close()

@@ -67,6 +67,7 @@ def _bindings() -> Iterator[Object]:
         yield _binding(PREFIX + name, PREFIX + name, [f"ServiceAccount kube-system/{name}"])
     yield _binding(_ALL_CONTROLLERS, _ALL_CONTROLLERS, ["User system:kube-controller-manager"])
     yield _binding("podling:node-proxier", "system:node-proxier", ["Group system:nodes"])
+    yield _binding("podling:hollow-nodes", "system:node", ["User podling:hollow-nodes"])
     for (namespace, name), (role, subjects) in ROLE_BINDINGS.items():
         yield _binding(name, role, subjects, namespace)
 

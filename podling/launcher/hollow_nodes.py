@@ -1,0 +1,69 @@
+"""What the command line knows of hollow nodes; their process is `programs.hollow_process`."""
+
+from dataclasses import dataclass
+from typing import Any
+
+from podling.kube.kinds import NODE
+from podling.kube.objects import conditions, meta
+from podling.launcher.api_probe import ApiProbe, Asking, ProbeError
+from podling.launcher.cluster_file import HOLLOW_LABEL, HOLLOW_NODES, Cluster
+from podling.launcher.errors import LauncherError
+from podling.launcher.forking import process_lock
+from podling.launcher.layout import Layout
+
+REAL = f"{NODE.path()}?labelSelector=!{HOLLOW_LABEL}"
+"""Lists the nodes that are not hollow."""
+HOLLOW = f"{NODE.path()}?labelSelector={HOLLOW_LABEL}"
+LIST_SECONDS = 5.0
+DELETE_SECONDS = 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class HollowNodesState:
+    """For `podling status`."""
+
+    count: int
+    ready: int
+    """As the cluster sees them; 0 where no API server answers."""
+    pid: int | None
+
+
+def observe(layout: Layout, cluster: Cluster) -> HollowNodesState | None:
+    """None if the cluster has no hollow nodes."""
+    if not cluster.hollow_nodes:
+        return None
+    try:
+        with ApiProbe.of(layout).asking(LIST_SECONDS) as ask:
+            nodes = _list(ask, cluster)
+    except ProbeError:
+        nodes = []
+    ready = sum(conditions.status_of(node, "Ready") == conditions.TRUE for node in nodes)
+    return HollowNodesState(cluster.hollow_nodes, ready, _pid(layout))
+
+
+def are_ready(layout: Layout) -> bool:
+    """Whether their process runs, and has seen all of them Ready."""
+    try:
+        return layout.ready(HOLLOW_NODES).read_text() == str(_pid(layout))
+    except FileNotFoundError:
+        return False
+
+
+def delete_surplus(layout: Layout, cluster: Cluster) -> None:
+    """Delete the Nodes that are left from when the cluster had more. Raises LauncherError."""
+    try:
+        with ApiProbe.of(layout).asking(DELETE_SECONDS) as ask:
+            registered = {meta.name(node) for node in _list(ask, cluster)}
+            for name in sorted(registered - set(cluster.hollow_node_names)):
+                ask.request("DELETE", cluster.api_address, cluster.api_port, NODE.path("", name))
+    except ProbeError as error:
+        raise LauncherError(f"cannot delete surplus hollow nodes, try again: {error}") from None
+
+
+def _list(ask: Asking, cluster: Cluster) -> Any:
+    return ask.get_json(cluster.api_address, cluster.api_port, HOLLOW)["items"]
+
+
+def _pid(layout: Layout) -> int | None:
+    holder = process_lock.holder(layout.lock(HOLLOW_NODES))
+    return None if holder is None else holder.pid

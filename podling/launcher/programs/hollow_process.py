@@ -1,0 +1,52 @@
+"""The process of all hollow nodes of a cluster."""
+
+import logging
+import os
+
+from prometheus_client import CollectorRegistry
+
+from podling.aiokit import components, ids
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Stop
+from podling.aiokit.tasks import TaskSet
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransportConfig
+from podling.launcher import tls
+from podling.launcher.cluster_file import HOLLOW_LABEL, Cluster
+from podling.launcher.layout import Layout
+from podling.launcher.private_files import write_private
+from podling.launcher.timings import PROFILES
+from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
+
+log = logging.getLogger(__name__)
+
+TRANSPORT = HttpTransportConfig(max_requests=64, probe_timeout=10.0)
+"""Its own load makes an API server slow to answer, which is no reason to leave it."""
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run until SIGTERM. The containers are lost then, as when a node reboots."""
+    return components.run_process(_serve(layout, cluster, name))
+
+
+async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
+    stop = Stop()
+    config = HollowNodesConfig(
+        cluster.hollow_node_names, HOLLOW_LABEL, PROFILES[cluster.timings].node_lease_renew_interval
+    )
+    transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
+    client = Client(transport, user_agent=f"podling-node/{name}")
+    nodes = HollowNodes(config, client, system_wall_clock, ids.system_rng(), stop.fail)
+
+    async def report_ready() -> None:
+        await nodes.ready.wait()
+        log.info("%d hollow nodes are ready", cluster.hollow_nodes)
+        write_private(layout.ready(name), str(os.getpid()))
+
+    try:
+        async with TaskSet(name, stop.fail) as tasks:
+            tasks.spawn(report_ready(), name="report-ready")
+            return await components.run([nodes, ScheduledCollector(CollectorRegistry())], stop)
+    finally:
+        await transport.close()

@@ -1,0 +1,147 @@
+"""Thousands of nodes in one process: the real kubelet, each on a runtime in memory.
+
+Their pods are admitted, started, reported and deleted as on any node, but nothing runs. All
+kubelets share one client, and one watch of each kind. See docs/decisions/0034-hollow-nodes.md.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from ipaddress import IPv4Address
+from pathlib import Path
+from random import Random
+from typing import Final
+
+from podling.aiokit.clock import WallClock
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.control.partitioned_informers import PartitionedInformers
+from podling.kube.objects import conditions
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.kubelet import Kubelet
+from podling.simulate.inprocess_channel import channel_to
+from podling.simulate.runtime import MemoryRuntime
+
+NETWORK: Final = IPv4Address("240.0.0.0")
+"""Node N has the Nth /24 from here. The block is reserved (RFC 1112): no host answers in it."""
+CAPACITY: Final = {"cpu": "32", "memory": "256Gi", "ephemeral-storage": "1Ti"}
+RENEWALS_PER_SECOND: Final = 50
+"""Of all leases together, at most: the more nodes there are, the longer each lease lasts."""
+STARTING: Final = 32
+"""Nodes that register at a time."""
+NOWHERE: Final = Path("/nonexistent")
+"""For the paths of a kubelet's configuration, which a hollow one does not use."""
+
+
+@dataclass(frozen=True, slots=True)
+class HollowNodesConfig:
+    """Times in seconds."""
+
+    names: tuple[str, ...]
+    label: str
+    """Each node has this label, with the value `true`."""
+    lease_renew_interval: float = 10.0
+    """The shortest; see RENEWALS_PER_SECOND."""
+
+
+def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
+    """One for each node."""
+    interval = max(config.lease_renew_interval, len(config.names) / RENEWALS_PER_SECOND)
+    rarely = 300 * interval
+    for number, name in enumerate(config.names, 1):
+        yield KubeletConfig(
+            node_name=name,
+            hollow=True,
+            runtime_socket=str(NOWHERE),
+            root_directory=NOWHERE,
+            log_directory=NOWHERE,
+            volume_directory=NOWHERE,
+            server_certificate=NOWHERE,
+            server_key=NOWHERE,
+            client_authority=NOWHERE,
+            port=0,
+            pod_cidr=f"{NETWORK + (number << 8)}/24",
+            labels={config.label: "true"},
+            provider_id=f"hollow://{name}",
+            capacity=CAPACITY,
+            lease_duration=4 * interval,
+            lease_renew_interval=interval,
+            lease_renew_offset=interval * number / len(config.names),
+            settle_time=0.0,
+            status_interval=rarely,
+            relist_interval=rarely,
+            runtime_check_interval=rarely,
+        )
+
+
+class HollowNodes:
+    """A component. `start` returns immediately: the nodes wait for an API server."""
+
+    name = "hollow-nodes"
+
+    def __init__(
+        self,
+        config: HollowNodesConfig,
+        client: Client,
+        clock: WallClock,
+        rng: Random,
+        on_death: OnDeath | None = None,
+    ) -> None:
+        """`client` needs the ClusterRole `system:node`."""
+        self._client = client
+        self._clock = clock
+        self._rng = rng
+        self._on_death = on_death
+        own = {kinds.POD: "spec.nodeName", kinds.NODE: "metadata.name"}
+        self._informers = PartitionedInformers(client, rng, own, on_death=on_death)
+        self._unstarted = kubelet_configs(config)
+        self._kubelets: list[Kubelet] = []
+        self._tasks = TaskSet(self.name, on_death)
+        self.ready = asyncio.Event()
+        """Set when every node is Ready."""
+        self.runtimes: dict[str, MemoryRuntime] = {}
+        """By the name of the node: to make containers exit, or calls fail."""
+
+    async def start(self) -> None:
+        await self._informers.start()
+        self._tasks.spawn(self._start_all(), name="start")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+        await self._informers.stop()
+        await asyncio.gather(*(kubelet.stop() for kubelet in self._kubelets))
+
+    async def _start_all(self) -> None:
+        await self._informers.wait_synced()
+        await asyncio.gather(*(self._start_nodes() for _ in range(STARTING)))
+        self.ready.set()
+
+    async def _start_nodes(self) -> None:
+        for config in self._unstarted:
+            # The calls that it lacks are answered with UNIMPLEMENTED.
+            runtime = MemoryRuntime(self._clock, pod_cidr=config.pod_cidr)  # type: ignore[abstract]
+            kubelet = Kubelet(
+                replace(config, runtime_socket=channel_to(runtime)),
+                self._client,
+                self._informers,
+                self._clock,
+                self._rng,
+                self._on_death,
+            )
+            self.runtimes[config.node_name] = runtime
+            self._kubelets.append(kubelet)
+            await kubelet.start()
+            await kubelet.ready.wait()
+            await self._wait_reported(config.node_name)
+
+    async def _wait_reported(self, name: str) -> None:
+        """Until the API has the node as Ready."""
+        node = self._informers.informer(kinds.NODE, field_selector=f"metadata.name={name}")
+        changed = asyncio.Event()
+        with contextlib.ExitStack() as stack:
+            stack.callback(node.subscribe(lambda _: changed.set()))
+            while conditions.status_of(node.get(name) or {}, "Ready") != conditions.TRUE:
+                await changed.wait()
+                changed.clear()

@@ -1,0 +1,111 @@
+"""A gRPC channel to a servicer of the same process: no socket, no thread, nothing encoded.
+
+It has what generated stubs need for calls with one request, and so works on virtual time.
+Messages are handed over, not copied, and deadlines are not enforced.
+"""
+
+import asyncio
+from collections.abc import Awaitable
+from dataclasses import dataclass
+from typing import Any, NoReturn, Self, cast
+
+import grpc
+import grpc.aio
+
+from podling.aiokit.tasks import TaskSet
+
+
+def channel_to(servicer: object) -> grpc.aio.Channel:
+    """A channel whose calls go to the methods of `servicer` that have their names."""
+    return cast(grpc.aio.Channel, _Channel(servicer))
+
+
+class _Channel:
+    def __init__(self, servicer: object) -> None:
+        self.servicer = servicer
+        self.streams = TaskSet("inprocess-channel")
+
+    def unary_unary(self, path: str, **_codecs: Any) -> "_UnaryMethod":
+        return _UnaryMethod(self, path)
+
+    def unary_stream(self, path: str, **_codecs: Any) -> "_StreamMethod":
+        return _StreamMethod(self, path)
+
+    async def close(self) -> None:
+        await self.streams.close()
+
+    async def call(self, path: str, request: object, context: "_Context") -> Any:
+        try:
+            return await getattr(self.servicer, path.rpartition("/")[2])(request, context)
+        except NotImplementedError as error:
+            await context.abort(grpc.StatusCode.UNIMPLEMENTED, str(error))
+
+
+@dataclass(slots=True)
+class _UnaryMethod:
+    channel: _Channel
+    path: str
+
+    def __call__(self, request: object, **_options: Any) -> Awaitable[Any]:
+        return self.channel.call(self.path, request, _Context())
+
+
+@dataclass(slots=True)
+class _StreamMethod:
+    channel: _Channel
+    path: str
+
+    def __call__(self, request: object, **_options: Any) -> "_Stream":
+        return _Stream(self, request)
+
+
+class _Context:
+    """The servicer's end of a call."""
+
+    async def abort(self, code: grpc.StatusCode, details: str) -> NoReturn:
+        raise grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details)
+
+    def set_code(self, code: grpc.StatusCode) -> None:
+        """Generated servicers call this before they raise NotImplementedError."""
+
+    def set_details(self, details: str) -> None:
+        """As `set_code`."""
+
+
+class _Stream(_Context):
+    """Both ends of a call with many responses."""
+
+    def __init__(self, method: _StreamMethod, request: object) -> None:
+        self._opened = asyncio.Event()
+        self._responses: asyncio.Queue[object] = asyncio.Queue()
+        """The last one is the exception that ends the iteration."""
+        self._task = method.channel.streams.spawn(self._serve(method, request), name=method.path)
+
+    async def _serve(self, method: _StreamMethod, request: object) -> None:
+        try:
+            await method.channel.call(method.path, request, self)
+            await self.write(StopAsyncIteration())
+        except grpc.aio.AioRpcError as error:
+            await self.write(error)
+
+    async def send_initial_metadata(self, _metadata: object) -> None:
+        self._opened.set()
+
+    async def write(self, response: object) -> None:
+        self._opened.set()
+        self._responses.put_nowait(response)
+
+    async def initial_metadata(self) -> None:
+        await self._opened.wait()
+
+    def cancel(self) -> None:
+        self._task.cancel()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> object:
+        response = await self._responses.get()
+        if isinstance(response, Exception):
+            raise response
+        return response
