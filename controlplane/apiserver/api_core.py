@@ -26,7 +26,6 @@ from podling.controlplane.apiserver.default_policy import DefaultPolicy
 from podling.controlplane.apiserver.documents.discovery import Discovery
 from podling.controlplane.apiserver.documents.issuer import KEYS, IssuerDocuments
 from podling.controlplane.apiserver.documents.openapi import OpenApi
-from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.new_objects import NewObjects
 from podling.controlplane.apiserver.registry.access_plugins import (
@@ -141,7 +140,7 @@ class ApiCore:
         self._storage = storage
         self._tasks = TaskSet(self.name, world.on_death)
         self._stopping = False
-        self.heavy = HeavyWork()
+        self.heavy = world.heavy
         self.catalogue = Catalogue(built_in(StrategyConfig(config.allow_loopback_endpoints)))
         self.cache = WatchCache(
             storage, self.catalogue, config.watch_cache, self._backoff(), world.on_death

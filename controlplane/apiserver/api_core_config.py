@@ -12,6 +12,7 @@ from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
 )
+from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.rest.in_flight import InFlightConfig
 from podling.controlplane.apiserver.rest.logs import NodeLogs, NodeStreams
 from podling.controlplane.apiserver.rest.paths import StoreReports
@@ -75,3 +76,4 @@ class ApiCoreDependencies:
     """Called when a task dies that the server cannot run without."""
     store: StoreReports = field(default_factory=StoreReports)
     """For /debug/state and /metrics."""
+    heavy: HeavyWork = field(default_factory=HeavyWork)

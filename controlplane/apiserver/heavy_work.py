@@ -39,7 +39,9 @@ def weigh(value: bytes, *, waits: bool) -> int:
 class HeavyWork:
     """One thread for all heavy work of a server, started when it is first needed."""
 
-    def __init__(self) -> None:
+    def __init__(self, light: int = LIGHT) -> None:
+        """`light`: the greatest weight that is worked on in the event loop."""
+        self._light = light
         self.done = 0
         """How often something went to the thread."""
         self._thread: ThreadPoolExecutor | None = None
@@ -53,7 +55,7 @@ class HeavyWork:
 
         `function` may not touch state that is shared meanwhile.
         """
-        if weight <= LIGHT:
+        if weight <= self._light:
             return function(*arguments)
         if weight >= WAITS:
             return await self._wait(function, *arguments)

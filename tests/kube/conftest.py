@@ -1,6 +1,7 @@
 """A simulated API server, a client of it, and rng."""
 
 import itertools
+from collections.abc import AsyncIterator
 from random import Random
 
 import pytest
@@ -13,9 +14,10 @@ __all__ = ["pytest_asyncio_loop_factories"]
 
 
 @pytest.fixture
-def server() -> MemoryApiServer:
+async def server() -> AsyncIterator[MemoryApiServer]:
     numbers = itertools.count()
-    return MemoryApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}")
+    async with MemoryApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}") as made:
+        yield made
 
 
 @pytest.fixture

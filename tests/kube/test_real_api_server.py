@@ -1,4 +1,4 @@
-"""The real API server, over HTTPS, keeps what the simulated one promises."""
+"""The API server passes the contract suite over HTTPS too."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -122,18 +122,18 @@ class Watchers:
     """All watches of one kind."""
 
     def __init__(self) -> None:
-        self._by_selection: dict[Selection, set[Watcher]] = {}
+        self._by_selection: dict[Selection, dict[Watcher, None]] = {}
 
     def __len__(self) -> int:
         return sum(map(len, self._by_selection.values()))
 
     def add(self, watcher: Watcher) -> None:
-        self._by_selection.setdefault(watcher.selection, set()).add(watcher)
+        self._by_selection.setdefault(watcher.selection, {})[watcher] = None
 
     def discard(self, watcher: Watcher) -> None:
         group = self._by_selection.get(watcher.selection)
         if group is not None:
-            group.discard(watcher)
+            group.pop(watcher, None)
             if not group:
                 del self._by_selection[watcher.selection]
 

@@ -28,6 +28,7 @@ from podling.controlplane.apiserver.cluster_grpc.server import (
 from podling.controlplane.apiserver.documents import issuer
 from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.rest.http_server import HttpServerConfig, TlsFiles
+from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.rest.kubelet_logs import KubeletClientFiles
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
@@ -50,7 +51,6 @@ from podling.launcher.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.launcher.forking import process_lock
 from podling.launcher.layout import Layout
 from podling.launcher.programs import cluster_report
-from podling.launcher.programs.inprocess_transport import InProcessTransport
 from podling.launcher.storage_socket.storage_client import StorageClient
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES

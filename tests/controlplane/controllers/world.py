@@ -20,6 +20,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
+from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
 from podling.controlplane.controllers.cloud_provider import CloudProvider
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
@@ -32,7 +33,6 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.launcher.programs.inprocess_transport import InProcessTransport
 from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import TOKEN_KEY, FakeNodeLogs
 

@@ -50,7 +50,7 @@ def pod(
     node_name: str = "",
     phase: str = "Pending",
     host_port: int = 0,
-    image: str = "",
+    image: str = "app",
     **spec: Any,
 ) -> Object:
     container: Object = {"name": "main", "resources": {"requests": dict(requests or {})}}
@@ -65,7 +65,15 @@ def pod(
         "labels": dict(labels or {}),
     }
     if owner:
-        metadata["ownerReferences"] = [{"uid": owner, "controller": True}]
+        metadata["ownerReferences"] = [
+            {
+                "apiVersion": "apps/v1",
+                "kind": "ReplicaSet",
+                "name": owner,
+                "uid": owner,
+                "controller": True,
+            }
+        ]
     if node_name:
         spec["nodeName"] = node_name
     return {

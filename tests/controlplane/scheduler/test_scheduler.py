@@ -61,8 +61,9 @@ class Server(MemoryApiServer):
 
 
 @pytest.fixture
-def server() -> Server:
-    return Server()
+async def server() -> AsyncIterator[Server]:
+    async with Server() as made:
+        yield made
 
 
 @pytest.fixture
@@ -377,20 +378,27 @@ NO_VALUES = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
 )
 @pytest.mark.parametrize("before", [True, False])
 async def test_a_pod_that_cannot_be_read_costs_only_itself(
-    client: Client, odd: Object, message: str, before: bool
+    client: Client, server: Server, odd: Object, message: str, before: bool
 ) -> None:
     """Whether it is there when a scheduler begins to lead, or comes later."""
-    await make(client, node("n1"), *([odd] if before else []))
+    await make(client, node("n1"))
+    if before:
+        await server.store(kinds.POD, odd)
     async with scheduling_with(client):
-        await make(client, *([] if before else [odd]), pod("plain"))
+        if not before:
+            await server.store(kinds.POD, odd)
+        await make(client, pod("plain"))
         await bound(client, plain="n1")
         [said] = await reported(client, "FailedScheduling")
         assert said.startswith(message)
 
 
-async def test_a_pod_whose_wishes_cannot_be_read_still_takes_its_room(client: Client) -> None:
+async def test_a_pod_whose_wishes_cannot_be_read_still_takes_its_room(
+    client: Client, server: Server
+) -> None:
     there = pod("odd", affinity=NO_VALUES, node_name="n1", requests={"cpu": "1"})
-    await make(client, node("n1", cpu="1"), there)
+    await make(client, node("n1", cpu="1"))
+    await server.store(kinds.POD, there)
     async with scheduling_with(client):
         await make(client, pod("next", requests={"cpu": "1"}))
         await refused(client, "next", "0/1 nodes are available: 1 Insufficient cpu.")

@@ -1,8 +1,8 @@
+from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
 from podling.kube import kinds
 from podling.kube.client import discovery
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind
-from podling.launcher.programs.inprocess_transport import InProcessTransport
 from tests.controlplane.apiserver.api import ADMIN, running_api
 from tests.controlplane.apiserver.custom_resources.definitions import define
 

@@ -8,13 +8,17 @@ from random import Random
 
 import pytest
 
+from podling.controlplane.apiserver.watch_cache.watch_streams import BOOKMARK_PERIOD
 from podling.kube import kinds
 from podling.kube.client.client import Client
+from podling.kube.client.transport import HttpRequest, HttpResponse
 from podling.kube.control.informer import Informer, InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.simulate.api_link import ApiLink
 from podling.simulate.api_server import MemoryApiServer
 from tests.contract.api import config_map
+from tests.virtual_time import in_virtual_time
 
 PATIENCE = 30.0
 
@@ -148,32 +152,34 @@ async def test_when_history_is_gone_it_reads_anew_and_tells_only_what_changed(
         assert told.keys == ["default/a", "default/b", "default/d"]
 
 
-async def test_bookmarks_spare_a_quiet_watch_the_reading_anew(
-    server: MemoryApiServer, client: Client, rng: Random
-) -> None:
-    await make(client, "a")
-    async with following(client, rng) as informer:
-        told = Told(informer)
-        told.keys.clear()
-        await client.create(kinds.NODE, {"metadata": {"name": "elsewhere"}})
-        while not server.watches:  # noqa: ASYNC110
-            await asyncio.sleep(0)
-        server.bookmark()
-        for _ in range(5):
-            await asyncio.sleep(0)
-        server.compact()
-        lists = server.lists
-        server.end_watches()
-        await make(client, "b")
-        await told.until_equal(client)
-        assert told.keys == ["default/b"]
-        assert server.lists == lists + 1  # The test's own.
+class CountingRequests(ApiLink):
+    """Watches do not count."""
+
+    requests = 0
+
+    async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
+        self.requests += 1
+        return await super().request(request, timeout=timeout)
+
+
+@in_virtual_time
+async def test_bookmarks_spare_a_quiet_watch_a_new_list(rng: Random) -> None:
+    async with MemoryApiServer(lambda: 0.0, lambda: "id") as server:
+        client, link = Client(server, user_agent="test"), CountingRequests(server)
+        async with following(Client(link, user_agent="informer"), rng) as informer:
+            await client.create(kinds.NODE, {"metadata": {"name": "elsewhere"}})
+            await asyncio.sleep(BOOKMARK_PERIOD + 1)
+            server.compact()
+            server.end_watches()
+            await make(client, "b")
+            await Told(informer).until_equal(client)
+            assert link.requests == 1
 
 
 async def test_under_any_faults_it_ends_up_equal(
     server: MemoryApiServer, client: Client, rng: Random
 ) -> None:
-    faults = (server.break_watches, server.end_watches, server.compact, server.bookmark)
+    faults = (server.break_watches, server.end_watches, server.compact)
     async with following(client, rng) as informer:
         told = Told(informer)
         alive: list[str] = []

@@ -13,9 +13,9 @@ from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, HttpResponse
 from podling.kube.control.informer import InformerFactory
 from podling.kube.control.leader_election import LeaderElectionConfig, LeaderElector
+from podling.simulate.api_link import ApiLink
 from podling.simulate.api_server import MemoryApiServer
 from podling.simulate.event_loop import VirtualTime
-from tests.kube.link import Link
 from tests.waiting import until
 
 PATIENCE = 30.0
@@ -60,7 +60,7 @@ class Work:
         self._now.discard(identity)
 
 
-class Silent(Link):
+class Silent(ApiLink):
     """Does what is asked, and loses the next `answers_lost` answers."""
 
     answers_lost = 0
@@ -138,7 +138,7 @@ async def test_who_has_an_informer_need_not_ask_while_it_waits(
     await informers.start()
     stack.push_async_callback(informers.stop)
     await leases.wait_synced()
-    cut_off = Link(server)
+    cut_off = ApiLink(server)
     cut_off.down = True
     second = LeaderElector(
         Client(cut_off, user_agent="b"),
@@ -172,7 +172,7 @@ async def test_a_dead_holder_is_replaced_after_its_lease(
     server: MemoryApiServer, client: Client, stack: AsyncExitStack
 ) -> None:
     work = Work()
-    cut_off = Link(server)
+    cut_off = ApiLink(server)
     first = await started(stack, elector(Client(cut_off, user_agent="a"), work, "a"))
     await leads(first)
     second = await started(stack, elector(client, work, "b"))
@@ -191,7 +191,7 @@ async def test_a_holder_whose_process_has_ended_is_replaced_before_its_lease_exp
     ended: set[str] = set()
     work = Work()
     long = LeaderElectionConfig("test", "kube-system", "b", 3600, 1800, 0.02)
-    link = Link(server)
+    link = ApiLink(server)
     first = LeaderElector(
         Client(link, user_agent="a"),
         replace(long, identity="a"),
@@ -221,6 +221,7 @@ def test_a_leader_that_got_no_processor_time_tries_before_it_gives_up() -> None:
     elector = LeaderElector(
         Client(server, user_agent="a"), config, work.of("a").lead, wall_clock=lambda: 0.0
     )
+    process.create_task(server.start())
     process.create_task(elector.start())
     for second in (5, 25, 45):
         machine.call_at(second, process.pause)
@@ -258,7 +259,7 @@ async def test_a_restarted_holder_takes_its_lease_back_at_once(
     server: MemoryApiServer, stack: AsyncExitStack
 ) -> None:
     work = Work()
-    link = Link(server)
+    link = ApiLink(server)
     first = elector(Client(link, user_agent="a"), work, "a")
     await first.start()
     await leads(first)

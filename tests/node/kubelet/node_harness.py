@@ -1,4 +1,4 @@
-"""A kubelet between two fakes that keep their protocols: an API server and a CRI runtime."""
+"""A kubelet between an API server and a CRI runtime, both in memory."""
 
 import asyncio
 import shutil
@@ -198,6 +198,7 @@ async def node(certificates: Certificates, **changes: Any) -> AsyncIterator[Node
     # A short path: a Unix socket's name has at most 107 bytes.
     directory = Path(tempfile.mkdtemp(prefix="kubelet-"))
     api = MemoryApiServer(system_wall_clock, random_uuid)
+    await api.start()
     runtime = MemoryRuntime(system_wall_clock)
     await runtime.start(str(directory / "cri.sock"))
     made = Node(directory, api, runtime, Client(api, user_agent="test"), certificates, changes)
@@ -206,4 +207,5 @@ async def node(certificates: Certificates, **changes: Any) -> AsyncIterator[Node
     finally:
         await made.stop_kubelet()
         await runtime.stop()
+        await api.stop()
         shutil.rmtree(directory)

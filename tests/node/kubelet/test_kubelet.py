@@ -226,7 +226,7 @@ async def test_a_container_that_cannot_be_created_is_tried_again(ready_node: Nod
 async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node) -> None:
     healthy = False
     ready_node.runtime.execute = lambda name, command: (0 if healthy else 1, "not yet")
-    probe = {"exec": {"command": ["check"]}, "periodSeconds": 0.02, "failureThreshold": 1}
+    probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 1}
     await ready_node.create(pod(container_spec(readinessProbe=probe)))
     running = await ready_node.until_running()
     assert condition(running, "Ready") == "False"
@@ -237,7 +237,7 @@ async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node)
 
 async def test_a_failing_liveness_probe_restarts_the_container(ready_node: Node) -> None:
     ready_node.runtime.execute = lambda name, command: (1, "stuck")
-    probe = {"exec": {"command": ["check"]}, "periodSeconds": 0.02, "failureThreshold": 2}
+    probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 2}
     await ready_node.create(pod(container_spec(livenessProbe=probe)))
     await ready_node.until_pod(lambda p: restarts_of(p) >= 1, "the restart")
     await ready_node.until_event("Killing")

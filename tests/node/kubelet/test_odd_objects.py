@@ -22,7 +22,7 @@ from tests.node.kubelet.node_harness import Node
 async def test_an_odd_pod_is_named_and_others_run(
     ready_node: Node, odd: Object, caplog: pytest.LogCaptureFixture
 ) -> None:
-    await ready_node.create(odd)
+    await ready_node.api.store(kinds.POD, odd)
     await ready_node.until_event("FailedSync", "odd")
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -32,7 +32,7 @@ async def test_an_odd_pod_is_named_and_others_run(
 
 async def test_an_odd_service_keeps_no_pod_from_starting(ready_node: Node) -> None:
     spec = {"clusterIP": "127.9.0.9", "ports": [{"name": "no-number"}]}
-    odd = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "odd"}, "spec": spec}
-    await ready_node.client.create(kinds.SERVICE, odd, "default")
+    odd = {"metadata": {"name": "odd", "namespace": "default"}, "spec": spec}
+    await ready_node.api.store(kinds.SERVICE, odd)
     await ready_node.create(pod())
     await ready_node.until_running()

@@ -60,7 +60,9 @@ async def test_an_ephemeral_container_joins_its_target_and_runs_once(ready_node:
     await ready_node.create(pod())
     await ready_node.until_ready()
     patch = {"spec": {"ephemeralContainers": [container_spec("debug", targetContainerName="app")]}}
-    await ready_node.client.patch(kinds.POD, "web", patch, "default")
+    await ready_node.client.patch(
+        kinds.POD, "web", patch, "default", subresource="ephemeralcontainers"
+    )
     await until_only(ready_node, "app", "debug")
     app, debug = (ready_node.runtime.container("web", name) for name in ("app", "debug"))
     options = debug.config.linux.security_context.namespace_options

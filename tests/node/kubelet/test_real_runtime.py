@@ -67,6 +67,7 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
         )
         await server.start()
         api = MemoryApiServer(system_wall_clock, random_uuid)
+        await api.start()
         client = Client(api, user_agent="test")
         made = Node(folder, api, MemoryRuntime(system_wall_clock), client, certificates)
         try:
@@ -75,6 +76,7 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
         finally:
             await made.stop_kubelet()
             await server.stop()
+            await api.stop()
             shim.close()
 
 
@@ -90,7 +92,7 @@ async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) ->
             {"name": "READY", "value": str(ready)},
         ],
         ports=[{"name": "http", "containerPort": 8080}],
-        readinessProbe={"httpGet": {"port": "http"}, "periodSeconds": 0.05},
+        readinessProbe={"httpGet": {"port": "http"}, "periodSeconds": 1},
     )
     await real.create(pod(spec))
     running = await real.until_running()
@@ -154,7 +156,7 @@ async def test_exec_probes_and_hooks_run_in_the_container(real: Node, tmp_path: 
         "exec sleep 60",
         env=[{"name": "GREETING", "value": "bye"}],
         lifecycle=lifecycle,
-        livenessProbe={"exec": {"command": ["test", "-e", str(started)]}, "periodSeconds": 0.05},
+        livenessProbe={"exec": {"command": ["test", "-e", str(started)]}, "periodSeconds": 1},
     )
     await real.create(pod(spec, terminationGracePeriodSeconds=5))
     running = await real.until_running()

@@ -1,6 +1,7 @@
-"""The simulated API server passes the suite of all API servers, and its faults do what they say."""
+"""The API server in memory passes the contract suite, and its faults do what they say."""
 
 import itertools
+from collections.abc import AsyncIterator
 
 import pytest
 
@@ -13,9 +14,10 @@ from tests.contract.api import ApiContract, config_map, watching
 
 
 @pytest.fixture
-def server() -> MemoryApiServer:
+async def server() -> AsyncIterator[MemoryApiServer]:
     numbers = itertools.count()
-    return MemoryApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}")
+    async with MemoryApiServer(lambda: 1_000_000.5, lambda: f"id-{next(numbers):05}") as made:
+        yield made
 
 
 @pytest.fixture
@@ -27,7 +29,7 @@ class TestMemoryApiServer(ApiContract):
     pass
 
 
-async def test_a_server_that_is_down_answers_nobody(
+async def test_a_server_that_is_down_refuses_connections(
     server: MemoryApiServer, client: Client
 ) -> None:
     server.down = True
@@ -46,22 +48,10 @@ async def test_watches_are_broken_on_purpose(server: MemoryApiServer, client: Cl
 async def test_no_watch_reaches_behind_a_compaction(
     server: MemoryApiServer, client: Client
 ) -> None:
-    start = str(server.revision)
+    start = (await client.list(kinds.CONFIG_MAP)).resource_version
     await client.create(kinds.CONFIG_MAP, config_map())
+    await client.list(kinds.CONFIG_MAP)
     server.compact()
     with pytest.raises(Expired):
         async with watching(client, start) as reader:
             await reader.next()
-
-
-async def test_history_is_bounded() -> None:
-    server = MemoryApiServer(lambda: 0.0, map(str, itertools.count()).__next__, history=2)
-    client = Client(server, user_agent="test")
-    start = server.revision
-    for _ in range(3):
-        await client.create(kinds.CONFIG_MAP, config_map())
-    with pytest.raises(Expired):
-        async with watching(client, str(start)) as reader:
-            await reader.next()
-    async with watching(client, str(start + 1)) as reader:
-        assert len(await reader.names(2)) == 2

@@ -12,7 +12,6 @@ import dns.message
 import dns.rcode
 import pytest
 
-from podling.aiokit.ids import random_uuid
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
@@ -43,8 +42,8 @@ def free_port() -> int:
 
 
 @pytest.fixture
-async def client() -> Client:
-    client = Client(MemoryApiServer(lambda: 0.0, random_uuid), user_agent="test")
+async def client(api: MemoryApiServer) -> Client:
+    client = Client(api, user_agent="test")
     await client.create(kinds.SERVICE, service(), "default")
     return client
 
@@ -73,12 +72,10 @@ async def ask(server: tuple[str, int], name: str, type_: str = "A") -> dns.messa
 
 
 async def test_a_service_that_cannot_be_read_costs_only_itself(
-    server: tuple[str, int], client: Client, caplog: pytest.LogCaptureFixture
+    server: tuple[str, int], api: MemoryApiServer, caplog: pytest.LogCaptureFixture
 ) -> None:
-    await client.create(
-        kinds.SERVICE, service("odd", ports=[{"name": "a", "port": 1}, 7]), "default"
-    )
-    await client.create(kinds.SERVICE, service("plain", "127.23.0.7"), "default")
+    await api.store(kinds.SERVICE, service("odd", ports=[{"name": "a", "port": 1}, 7]))
+    await api.store(kinds.SERVICE, service("plain", "127.23.0.7"))
     async with asyncio.timeout(TIMEOUT):
         while not (answer := (await ask(server, "plain.default.svc.cluster.local")).answer):
             pass
@@ -136,12 +133,12 @@ async def test_other_names_are_asked_upstream(
 
 
 async def test_an_alias_out_of_the_zone_comes_with_the_addresses_of_its_target(
-    server: tuple[str, int], client: Client
+    server: tuple[str, int], api: MemoryApiServer, client: Client
 ) -> None:
     """As the C library wants it, which the pods' programs ask."""
     target = "web.default.svc.cluster.local"
     outside = {"type": "ExternalName", "externalName": target}
-    await client.create(kinds.SERVICE, service("elsewhere", "", **outside), "default")
+    await api.store(kinds.SERVICE, service("elsewhere", "", **outside))
     other = InformerFactory(client, Random(0))
     config = DnsConfig(ADDRESS, free_port(), domain="other.zone")
     front = DnsServer(config, other, Upstream([server[0]], server[1]))
@@ -158,12 +155,12 @@ async def test_an_alias_out_of_the_zone_comes_with_the_addresses_of_its_target(
 
 
 async def test_an_answer_too_large_for_udp_is_cut_and_says_so(
-    server: tuple[str, int], client: Client, informers: InformerFactory
+    server: tuple[str, int], api: MemoryApiServer, informers: InformerFactory
 ) -> None:
     ips = [f"127.23.0.{n}" for n in range(20, 90)]
     seen: list[str] = []
     informers.informer(kinds.SERVICE).subscribe(seen.append)
-    await client.create(kinds.SERVICE, service("big", ips[0], clusterIPs=ips), "default")
+    await api.store(kinds.SERVICE, service("big", ips[0], clusterIPs=ips))
     while "default/big" not in seen:
         await ask(server, "dns-version.cluster.local", "TXT")
     response = await ask(server, "big.default.svc.cluster.local")

@@ -6,7 +6,6 @@ from random import Random
 
 import pytest
 
-from podling.aiokit.ids import random_uuid
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
@@ -26,17 +25,17 @@ TIMEOUT = 15
     [{"ports": [{"name": "no number"}]}, {"clusterIPs": ["nowhere"]}, {"ports": [{"port": -1}]}],
 )
 async def test_a_service_that_cannot_be_read_costs_only_itself(
-    odd: dict[str, object], caplog: pytest.LogCaptureFixture
+    api: MemoryApiServer, odd: dict[str, object], caplog: pytest.LogCaptureFixture
 ) -> None:
     with socket.create_server((ADDRESS, 0)) as probe:
         port = probe.getsockname()[1]
-    client = Client(MemoryApiServer(lambda: 0.0, random_uuid), user_agent="test")
+    client = Client(api, user_agent="test")
     informers = InformerFactory(client, Random(0))
     events = EventRecorder(client, "test", lambda: 0.0)
     proxy = ServiceProxy(informers, BoundListeners(), events)
-    await client.create(kinds.SERVICE, service("odd", **odd), "default")
+    await api.store(kinds.SERVICE, service("odd", **odd))
     strange = endpoint_slice([{"addresses": None}])
-    await client.create(kinds.ENDPOINT_SLICE, strange, "default")
+    await api.store(kinds.ENDPOINT_SLICE, strange)
     for component in (informers, proxy):
         await component.start()
     try:

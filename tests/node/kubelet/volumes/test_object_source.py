@@ -43,8 +43,9 @@ class Pod:
 
 
 @pytest.fixture
-def api() -> MemoryApiServer:
-    return MemoryApiServer(system_wall_clock, random_uuid)
+async def api() -> AsyncIterator[MemoryApiServer]:
+    async with MemoryApiServer(system_wall_clock, random_uuid) as made:
+        yield made
 
 
 @pytest.fixture
@@ -96,13 +97,13 @@ async def test_only_a_version_that_was_not_read_is_told(
 
 
 async def test_trust_bundles_are_followed_all_together(
-    source: ObjectSource, client: Client
+    api: MemoryApiServer, source: ObjectSource, client: Client
 ) -> None:
     """A pod may name their signer alone."""
     pod = Pod(source, TRUST_BUNDLES)
     for change in (
-        client.create(kinds.CLUSTER_TRUST_BUNDLE, {"metadata": {"name": "a"}}),
-        client.create(kinds.CLUSTER_TRUST_BUNDLE, {"metadata": {"name": "b"}}),
+        api.store(kinds.CLUSTER_TRUST_BUNDLE, {"metadata": {"name": "a"}}),
+        api.store(kinds.CLUSTER_TRUST_BUNDLE, {"metadata": {"name": "b"}}),
         client.delete(kinds.CLUSTER_TRUST_BUNDLE, "a"),
     ):
         await pod.objects.read()

@@ -2,6 +2,7 @@
 
 import base64
 import datetime
+from collections.abc import AsyncIterator
 from random import Random
 from typing import Any
 
@@ -36,7 +37,8 @@ class World:
 
     def __init__(self) -> None:
         self.now = 1_700_000_000.0
-        self.client = Client(MemoryApiServer(self.clock, random_uuid), user_agent="test")
+        self.api = MemoryApiServer(self.clock, random_uuid)
+        self.client = Client(self.api, user_agent="test")
         self.certificates = PodCertificates(self.client, self.clock, Random(1), "node-1")
         self.key = ec.generate_private_key(ec.SECP256R1())
 
@@ -53,7 +55,10 @@ class World:
         found = (await self.client.list(kinds.POD_CERTIFICATE_REQUEST)).items
         return sorted(found, key=lambda request: request["metadata"]["creationTimestamp"])
 
-    async def answer(self, **status: Any) -> None:
+    async def answer(self, condition: Object, **status: Any) -> None:
+        status["conditions"] = [
+            {**condition, "lastTransitionTime": timestamps.format_time(self.now)}
+        ]
         request = (await self.requests())[-1]
         await self.client.update(
             kinds.POD_CERTIFICATE_REQUEST, {**request, "status": status}, "status"
@@ -73,7 +78,8 @@ class World:
             .sign(self.key, hashes.SHA256())
         )
         await self.answer(
-            conditions=[{"type": "Issued", "status": "True"}],
+            {"type": "Issued", "status": "True", "reason": "Signed"},
+            notBefore=timestamps.format_time(self.now),
             certificateChain=f"made for you\n{certificate.public_bytes(Encoding.PEM).decode()}",
             beginRefreshAt=timestamps.format_time(self.now + DAY / 2),
             notAfter=timestamps.format_time(self.now + DAY),
@@ -81,12 +87,14 @@ class World:
 
 
 @pytest.fixture
-async def world() -> World:
+async def world() -> AsyncIterator[World]:
     made = World()
+    await made.api.start()
     await made.client.create(kinds.NODE, {"metadata": {"name": "node-1"}})
     account = {"metadata": {"name": "default"}}
     await made.client.create(kinds.SERVICE_ACCOUNT, account, "default")
-    return made
+    yield made
+    await made.api.stop()
 
 
 @pytest.mark.parametrize("key_type", ["ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519", "RSA3072"])
@@ -140,7 +148,7 @@ async def test_who_is_refused_is_told_and_does_not_ask_again(world: World) -> No
     with pytest.raises(MissingReferenceError):
         await world.read()
     refusal = {"type": "Denied", "status": "True", "reason": "Stranger", "message": "who is it?"}
-    await world.answer(conditions=[refusal])
+    await world.answer(refusal)
     for _ in range(2):
         with pytest.raises(MissingReferenceError, match=r"was denied: Stranger: who is it\?"):
             await world.read()

@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator
 import pytest
 
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, TransportError
 from podling.kube.objects import errors
-from podling.launcher.programs.inprocess_transport import InProcessTransport
 from tests.controlplane.apiserver.api import ADMIN, PATIENCE, Api, config_map, running_api
 from tests.waiting import until
 
