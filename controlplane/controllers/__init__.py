@@ -1,6 +1,8 @@
 """The control loops: level-triggered, key in, read the cache, plan, act, write status.
 
-Each file holds one controller: `plan_*` functions that decide, pure, and a thin class that acts on
+The files here are shared by all controllers; the folders hold the controllers, by area.
+
+Each controller consists of `plan_*` functions that decide, pure, and a thin class that acts on
 what they say. Nothing here talks to a store, a node or another component but through the API, and
 nothing mutates an object that it read from an informer's cache.
 

@@ -13,49 +13,61 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from podling.aiokit.components import Component
-from podling.controlplane.controllers.autoscaler import HorizontalPodAutoscalerController
-from podling.controlplane.controllers.autoscaler_replicas import AutoscalerConfig
-from podling.controlplane.controllers.certificate_authority import CertificateAuthority
-from podling.controlplane.controllers.certificates import CertificatesController
-from podling.controlplane.controllers.cloud_nodes import CloudNodeController
-from podling.controlplane.controllers.cloud_provider import CloudProvider
-from podling.controlplane.controllers.cluster_info import ClusterInfoController
-from podling.controlplane.controllers.cluster_role_aggregation import (
+from podling.controlplane.controllers.apps.daemonset import DaemonSetController
+from podling.controlplane.controllers.apps.deployment import DeploymentController
+from podling.controlplane.controllers.apps.disruption import DisruptionController
+from podling.controlplane.controllers.apps.replicaset import ReplicaSetController
+from podling.controlplane.controllers.apps.statefulset import StatefulSetController
+from podling.controlplane.controllers.autoscaling.autoscaler import (
+    HorizontalPodAutoscalerController,
+)
+from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
+from podling.controlplane.controllers.batch.cronjob import CronJobController
+from podling.controlplane.controllers.batch.job import JobController
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.housekeeping.garbage import GarbageCollector
+from podling.controlplane.controllers.housekeeping.namespace import NamespaceController
+from podling.controlplane.controllers.housekeeping.namespace_contents import (
+    NamespaceContentsController,
+)
+from podling.controlplane.controllers.housekeeping.pod_gc import PodGcController
+from podling.controlplane.controllers.housekeeping.pod_gc_finished import FinishedPodsController
+from podling.controlplane.controllers.housekeeping.resourcequota import ResourceQuotaController
+from podling.controlplane.controllers.identity.certificate_authority import CertificateAuthority
+from podling.controlplane.controllers.identity.certificates import CertificatesController
+from podling.controlplane.controllers.identity.cluster_info import ClusterInfoController
+from podling.controlplane.controllers.identity.cluster_role_aggregation import (
     ClusterRoleAggregationController,
 )
-from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.cronjob import CronJobController
-from podling.controlplane.controllers.daemonset import DaemonSetController
-from podling.controlplane.controllers.deployment import DeploymentController
-from podling.controlplane.controllers.disruption import DisruptionController
-from podling.controlplane.controllers.endpoints_mirroring import EndpointsMirroringController
-from podling.controlplane.controllers.endpoints_objects import EndpointsController
-from podling.controlplane.controllers.endpointslice import EndpointSliceController
-from podling.controlplane.controllers.ephemeral_volumes import EphemeralVolumeController
-from podling.controlplane.controllers.garbage import GarbageCollector
-from podling.controlplane.controllers.in_use_protection import (
+from podling.controlplane.controllers.identity.token_secrets import TokenSecretsController
+from podling.controlplane.controllers.nodes.cloud_nodes import CloudNodeController
+from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
+from podling.controlplane.controllers.nodes.node_autoscaler import (
+    NodeAutoscaler,
+    NodeAutoscalerConfig,
+)
+from podling.controlplane.controllers.nodes.node_ipam import NodeIpamController, Range
+from podling.controlplane.controllers.nodes.node_lifecycle import NodeLifecycleController
+from podling.controlplane.controllers.nodes.taint_eviction import TaintEvictionController
+from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.controlplane.controllers.services.endpoints_mirroring import (
+    EndpointsMirroringController,
+)
+from podling.controlplane.controllers.services.endpoints_objects import EndpointsController
+from podling.controlplane.controllers.services.endpointslice import EndpointSliceController
+from podling.controlplane.controllers.storage.ephemeral_volumes import EphemeralVolumeController
+from podling.controlplane.controllers.storage.in_use_protection import (
     PROTECTED,
     InUseProtectionController,
 )
-from podling.controlplane.controllers.job import JobController
-from podling.controlplane.controllers.namespace import NamespaceController
-from podling.controlplane.controllers.namespace_contents import NamespaceContentsController
-from podling.controlplane.controllers.node_autoscaler import NodeAutoscaler, NodeAutoscalerConfig
-from podling.controlplane.controllers.node_ipam import NodeIpamController, Range
-from podling.controlplane.controllers.node_lifecycle import NodeLifecycleController
-from podling.controlplane.controllers.pod_gc import PodGcController
-from podling.controlplane.controllers.pod_gc_finished import FinishedPodsController
-from podling.controlplane.controllers.replicaset import ReplicaSetController
-from podling.controlplane.controllers.resourcequota import ResourceQuotaController
-from podling.controlplane.controllers.served_kinds import ServedKinds
-from podling.controlplane.controllers.statefulset import StatefulSetController
-from podling.controlplane.controllers.taint_eviction import TaintEvictionController
-from podling.controlplane.controllers.token_secrets import TokenSecretsController
-from podling.controlplane.controllers.volume_binding import ClaimBindingController
-from podling.controlplane.controllers.volume_folders import VolumeFolders
-from podling.controlplane.controllers.volume_provisioner import VolumeDeleter, VolumeProvisioner
-from podling.controlplane.controllers.volume_reclaim import VolumeReclaimController
-from podling.controlplane.controllers.volume_resizer import VolumeResizer
+from podling.controlplane.controllers.storage.volume_binding import ClaimBindingController
+from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
+from podling.controlplane.controllers.storage.volume_provisioner import (
+    VolumeDeleter,
+    VolumeProvisioner,
+)
+from podling.controlplane.controllers.storage.volume_reclaim import VolumeReclaimController
+from podling.controlplane.controllers.storage.volume_resizer import VolumeResizer
 from podling.kube import kinds
 
 log = logging.getLogger(__name__)

@@ -34,10 +34,10 @@ from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.strategies import StrategyConfig
-from podling.controlplane.controllers.autoscaler_replicas import AutoscalerConfig
+from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
-from podling.controlplane.controllers.node_autoscaler import NodeAutoscalerConfig
+from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
 from podling.controlplane.scheduler.scheduler import Scheduler, SchedulerConfig
 from podling.kube import kinds
 from podling.kube.client.client import Client

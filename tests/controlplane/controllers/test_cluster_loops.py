@@ -6,7 +6,7 @@ import pytest
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.controllers import taints
+from podling.controlplane.controllers.nodes import taints
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, meta, timestamps

@@ -1,6 +1,6 @@
 """Deployments and ReplicaSets, running against the real API server."""
 
-from podling.controlplane.controllers import revisions
+from podling.controlplane.controllers.apps import revisions
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object

@@ -21,9 +21,9 @@ from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCor
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
-from podling.controlplane.controllers.cloud_provider import CloudProvider
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
+from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError

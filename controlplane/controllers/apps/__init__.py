@@ -1,0 +1,1 @@
+"""Long-running workloads: ReplicaSet, Deployment, StatefulSet, DaemonSet; budgets."""

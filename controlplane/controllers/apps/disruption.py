@@ -1,0 +1,192 @@
+"""PodDisruptionBudget: how many pods may be evicted now.
+
+Source: the Kubernetes document "Disruptions", pkg/controller/disruption.
+"""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from podling.controlplane.controllers import pod_state
+from podling.controlplane.controllers.apps import rollout
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
+from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.objects import disruption, label_selectors, meta, timestamps
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.label_selectors import SelectorError
+from podling.kube.objects.meta import Object
+
+DELETION_SECONDS = 120.0
+"""How long an evicted pod may take to go before it counts again."""
+SCALED = {
+    kind.kind: kind
+    for kind in (
+        kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.STATEFUL_SET, kinds.DEPLOYMENT,
+    )
+}  # fmt: skip
+
+
+@dataclass(frozen=True, slots=True)
+class Scale:
+    """How many pods a controller is to have."""
+
+    uid: str
+    replicas: int
+
+
+def plan_status(budget: Object, pods: Sequence[Object], expected: int | None, now: float) -> Object:
+    """The status of `budget`, which selects `pods`.
+
+    `expected`: pods that their controllers are to have; None if that does not matter.
+    """
+    spec, old = budget["spec"], budget.get("status") or {}
+    count = len(pods) if expected is None else expected
+    if (most := spec.get("maxUnavailable")) is not None:
+        wanted = max(0, count - rollout.scaled(most, count, math.ceil))
+    else:
+        wanted = rollout.scaled(spec.get("minAvailable", 1), count, math.ceil)
+    disrupted = _disrupted(pods, old.get("disruptedPods") or {}, now)
+    healthy = sum(
+        pod_state.is_ready(pod) and not meta.is_deleting(pod) and meta.name(pod) not in disrupted
+        for pod in pods
+    )
+    status: Object = {
+        "currentHealthy": healthy,
+        "desiredHealthy": wanted,
+        "expectedPods": count,
+        "disruptionsAllowed": max(0, healthy - wanted) if count > 0 else 0,
+        "observedGeneration": meta.generation(budget),
+        "conditions": old.get("conditions"),
+    }
+    if disrupted:
+        status["disruptedPods"] = disrupted
+    conditions = disruption.allowed_condition(status, meta.generation(budget), now)
+    return {**status, "conditions": conditions}
+
+
+def counts_scale(budget: Object) -> bool:
+    """Whether the budget is a share of what controllers are to have, rather than of what is."""
+    spec = budget["spec"]
+    return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
+
+
+def _disrupted(pods: Sequence[Object], marked: Mapping[str, str], now: float) -> dict[str, str]:
+    """Pods that an eviction is about to delete."""
+    alive = {meta.name(pod) for pod in pods if not meta.is_deleting(pod)}
+    return {
+        name: time
+        for name, time in marked.items()
+        if name in alive and timestamps.parse_time(time) + DELETION_SECONDS > now
+    }
+
+
+class DisruptionController(Controller):
+    """Reconciles the keys of PodDisruptionBudgets."""
+
+    def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+        super().__init__(context, kinds.POD_DISRUPTION_BUDGET, workers=workers)
+        self._served = served
+        self._pods = context.informers.informer(kinds.POD)
+        self._pods.add_index(NAMESPACE_INDEX, by_namespace)
+        self.also(self._pods, self._protecting)
+
+    def _protecting(self, pod: Object) -> list[str]:
+        budgets = self.owners.by_index(NAMESPACE_INDEX, meta.namespace(pod))
+        return [meta.key(budget) for budget in budgets if _selects(budget, pod)]
+
+    async def reconcile(self, key: str) -> Result:
+        budget = self.owners.get(key)
+        if budget is None:
+            return DONE
+        now = self.context.clock()
+        try:
+            label_selectors.from_object(budget["spec"].get("selector"))
+        except SelectorError as error:
+            text = f"Failed to get pods: {error}"
+            self.context.recorder.event(budget, WARNING, "NoPods", text)
+            await self._fail(budget, str(error), now)
+            return DONE
+        found = self._pods.by_index(NAMESPACE_INDEX, meta.namespace(budget))
+        pods = [pod for pod in found if _selects(budget, pod)]
+        try:
+            expected = await self._expected(budget, pods) if counts_scale(budget) else None
+        except ApiError as error:
+            text = f"Failed to calculate the number of expected pods: {error}"
+            reason = "CalculateExpectedPodCountFailed"
+            self.context.recorder.event(budget, WARNING, reason, text)
+            await self._fail(budget, str(error), now)
+            raise
+        status = plan_status(budget, pods, expected, now)
+        if not pods and status != budget.get("status"):
+            self.context.recorder.event(budget, NORMAL, "NoPods", "No matching pods found")
+        await self._write(budget, status)
+        disrupted = status.get("disruptedPods", {}).values()
+        due = [timestamps.parse_time(time) + DELETION_SECONDS - now for time in disrupted]
+        return RequeueAfter(min(due)) if due else DONE
+
+    async def _expected(self, budget: Object, pods: Sequence[Object]) -> int:
+        """The sum of what the pods' controllers are to have."""
+        scales: dict[str, int] = {}
+        unmanaged = False
+        for pod in pods:
+            controller = meta.controller_of(pod)
+            if controller is None:
+                unmanaged = True
+            elif controller["uid"] not in scales:
+                scale = await self._scale(controller, meta.namespace(pod))
+                scales |= {controller["uid"]: 0, scale.uid: scale.replicas}
+        if unmanaged:
+            text = (
+                "Pods selected by this PodDisruptionBudget were found to be unmanaged. As a "
+                'result, its status cannot be calculated correctly: set ".spec.minAvailable" to '
+                "an integer value to account for them."
+            )
+            self.context.recorder.event(budget, WARNING, "UnmanagedPods", text)
+        return sum(scales.values())
+
+    async def _scale(self, reference: Object, namespace: str) -> Scale:
+        """Of a ReplicaSet's Deployment, of one of `SCALED`, or by the subresource `scale`."""
+        kind = SCALED.get(reference["kind"]) or self._served.find(
+            reference["apiVersion"], reference["kind"]
+        )
+        if kind is None:
+            text = f"found no controllers for pods of {reference['kind']} {reference['name']}"
+            raise ApiError(text, code=404, reason="NotFound")
+        owner = await self.context.client.get(kind, reference["name"], namespace)
+        above = meta.controller_of(owner)
+        if kind == kinds.REPLICA_SET and above is not None and above["kind"] in SCALED:
+            return await self._scale(above, namespace)
+        if kind in SCALED.values():
+            return Scale(meta.uid(owner), owner["spec"].get("replicas", 1))
+        scale = await self.context.client.get(
+            kind, reference["name"], namespace, subresource="scale"
+        )
+        return Scale(meta.uid(owner), (scale.get("spec") or {}).get("replicas", 0))
+
+    async def _fail(self, budget: Object, why: str, now: float) -> None:
+        """Allow no disruption while it is not known how many pods there should be."""
+        status = {**(budget.get("status") or {}), "disruptionsAllowed": 0}
+        status["conditions"] = disruption.with_allowed(
+            status,
+            meta.generation(budget),
+            now,
+            allowed=False,
+            reason=disruption.SYNC_FAILED,
+            message=why,
+        )
+        await self._write(budget, status)
+
+    async def _write(self, budget: Object, status: Object) -> None:
+        if status != budget.get("status"):
+            updated = {**budget, "status": status}
+            await self.context.client.update(self.kind, updated, subresource="status")
+
+
+def _selects(budget: Object, pod: Object) -> bool:
+    selector = budget["spec"].get("selector")
+    return selector is not None and label_selectors.readable(selector).matches(meta.labels(pod))

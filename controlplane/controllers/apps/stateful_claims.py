@@ -1,0 +1,66 @@
+"""The volume claims of a StatefulSet's pods: made before a pod, kept after it or deleted; pure.
+
+Each claim belongs to an ordinal, and a pod that is made again finds its data. A retention policy
+of Delete is an owner reference, by which garbage collection finds the claim: to the set
+(`whenDeleted`), or to the pod that scaling down deletes (`whenScaled`).
+Source: the Kubernetes document "StatefulSets: PersistentVolumeClaim retention".
+"""
+
+from podling.controlplane.controllers.apps import stateful_pods
+from podling.kube import kinds
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+DELETE = "Delete"
+
+
+def claims(stateful_set: Object, pod: Object) -> list[Object]:
+    """The claims that `pod` names, as they are to be created."""
+    selected = (stateful_set["spec"].get("selector") or {}).get("matchLabels") or {}
+    made = []
+    for template in stateful_set["spec"].get("volumeClaimTemplates") or ():
+        metadata = {
+            **meta.metadata(template),
+            "name": stateful_pods.claim_name(template, meta.name(pod)),
+            "namespace": meta.namespace(stateful_set),
+            "labels": {**meta.labels(template), **selected},
+        }
+        made.append(
+            {
+                "apiVersion": "v1",
+                "kind": kinds.PERSISTENT_VOLUME_CLAIM.kind,
+                "metadata": metadata,
+                "spec": template["spec"],
+            }
+        )
+    return made
+
+
+def owner_references(stateful_set: Object, pod: Object, claim: Object) -> list[Object]:
+    """Those that `claim` should have by the set's retention policy."""
+    known = meta.owner_references(claim)
+    ours = [one for one in known if _is_to(one, stateful_set) or _is_to(one, pod)]
+    if any(one.get("uid") not in (meta.uid(stateful_set), meta.uid(pod)) for one in ours):
+        return list(known)  # of an earlier set or pod of that name: garbage collection's
+    others = [one for one in known if one not in ours]
+    if any(one.get("controller") for one in others):
+        return others
+    policy = stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
+    number = stateful_pods.ordinal(stateful_set, pod)
+    if number not in stateful_pods.ordinals(stateful_set) and policy.get("whenScaled") == DELETE:
+        return [*others, meta.controller_reference(pod)]
+    if policy.get("whenDeleted") == DELETE:
+        return [*others, meta.controller_reference(stateful_set)]
+    return others
+
+
+def is_stale(pod_name: str, claim: Object) -> bool:
+    """Whether the claim waits to be deleted with an earlier pod of that name."""
+    return meta.is_deleting(claim) or any(
+        one.get("kind") == kinds.POD.kind and one.get("name") == pod_name
+        for one in meta.owner_references(claim)
+    )
+
+
+def _is_to(reference: Object, obj: Object) -> bool:
+    return reference.get("kind") == obj["kind"] and reference.get("name") == meta.name(obj)

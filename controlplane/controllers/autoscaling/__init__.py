@@ -1,0 +1,1 @@
+"""The HorizontalPodAutoscaler controller: metrics, the replica count, its limits."""

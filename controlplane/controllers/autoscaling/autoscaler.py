@@ -1,0 +1,284 @@
+"""HorizontalPodAutoscaler: as many replicas as the load needs.
+
+Every `sync_period` each autoscaler reads the scale of its target and the metrics of its pods. The
+metric that asks for the most wins; one that cannot be had keeps the target from shrinking.
+Source: the page "Horizontal Pod Autoscaling", pkg/controller/podautoscaler, whose texts these are.
+"""
+
+from contextlib import suppress
+from typing import Any
+
+from podling.controlplane.controllers.autoscaling import autoscaler_limits
+from podling.controlplane.controllers.autoscaling.autoscaler_limits import History
+from podling.controlplane.controllers.autoscaling.autoscaler_metrics import (
+    MetricFailure,
+    Metrics,
+    Proposal,
+    Subject,
+)
+from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
+    AutoscalerConfig,
+    Tolerances,
+)
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
+from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.kube import kinds
+from podling.kube.client.transport import TransportError
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.kinds import Kind
+from podling.kube.objects import conditions, label_selectors, meta, quantity, timestamps
+from podling.kube.objects.errors import ApiError, Conflict, NotFound
+from podling.kube.objects.label_selectors import LabelSelector, SelectorError
+from podling.kube.objects.meta import Object
+
+
+class CannotScale(Exception):
+    """Why an autoscaler does nothing; its status and an Event say so already."""
+
+
+class Report:
+    """What is to be said of an autoscaler after one look at it."""
+
+    def __init__(self, autoscaler: Object, context: ControllerContext) -> None:
+        self.autoscaler = autoscaler
+        self.spec: Object = autoscaler["spec"]
+        self.now = context.clock()
+        self._recorder = context.recorder
+        self.status: Object = {
+            **(autoscaler.get("status") or {}),
+            "observedGeneration": meta.generation(autoscaler),
+        }
+        self.status.setdefault("desiredReplicas", 0)
+
+    def say(self, type_: str, status: str, reason: str, message: str) -> None:
+        """Set a condition."""
+        found = self.status.get("conditions")
+        self.status["conditions"] = conditions.set_condition(
+            found, type_, status, reason, message, self.now
+        )
+
+    def fail(self, type_: str, reason: str, message: str, event: tuple[str, str]) -> CannotScale:
+        self.say(type_, "False", reason, message)
+        self.warn(*event)
+        return CannotScale(message)
+
+    def warn(self, reason: str, message: str) -> None:
+        self._recorder.event(self.autoscaler, WARNING, reason, message)
+
+    def tell(self, reason: str, message: str) -> None:
+        self._recorder.event(self.autoscaler, NORMAL, reason, message)
+
+
+class HorizontalPodAutoscalerController:
+    """Reconciles keys of HorizontalPodAutoscalers."""
+
+    name = "horizontalpodautoscaler"
+
+    def __init__(
+        self,
+        context: ControllerContext,
+        workers: int,
+        served: ServedKinds,
+        config: AutoscalerConfig,
+    ) -> None:
+        self._context = context
+        self._served = served
+        self._config = config
+        self._metrics = Metrics(context.client, config)
+        self._autoscalers = context.informers.informer(kinds.HORIZONTAL_POD_AUTOSCALER)
+        self._pods = context.informers.informer(kinds.POD)
+        self._pods.add_index(NAMESPACE_INDEX, by_namespace)
+        self._histories: dict[str, History] = {}
+        self._selectors: dict[str, LabelSelector] = {}
+        """Whose pods each autoscaler scales."""
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), workers=workers
+        )
+        self._subscriptions = Subscriptions()
+
+    async def start(self) -> None:
+        await self._subscriptions.add(self._autoscalers, self._changed)
+        await self._reconciler.start()
+
+    async def stop(self) -> None:
+        self._subscriptions.end()
+        await self._reconciler.stop()
+
+    def _changed(self, key: str) -> None:
+        """Its own status, which changes with every look, is no reason for the next one."""
+        before, now = self._autoscalers.previous(key), self._autoscalers.get(key)
+        if before is None or now is None or meta.generation(before) != meta.generation(now):
+            self._reconciler.enqueue(key)
+
+    async def _reconcile(self, key: str) -> Result:
+        autoscaler = self._autoscalers.get(key)
+        if autoscaler is None:
+            self._histories.pop(key, None)
+            self._selectors.pop(key, None)
+            return DONE
+        report = Report(autoscaler, self._context)
+        with suppress(CannotScale):  # the report says why
+            await self._scale(report, self._histories.setdefault(key, History()))
+        if report.status != autoscaler.get("status"):
+            updated = {**autoscaler, "status": report.status}
+            with suppress(Conflict, NotFound):  # the next look will see what has changed
+                await self._context.client.update(self._autoscalers.kind, updated, "status")
+        return RequeueAfter(self._config.sync_period)
+
+    async def _scale(self, report: Report, history: History) -> None:
+        """Raises CannotScale."""
+        kind, scale = await self._target(report)
+        spec, current = report.spec, int((scale.get("spec") or {}).get("replicas", 0))
+        report.status["currentReplicas"] = current
+        if not history.recommended:
+            history.recommend(current, report.now)
+        least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
+        if current == 0:
+            text = "scaling is disabled since the replica count of the target is zero"
+            report.say("ScalingActive", "False", "ScalingDisabled", text)
+            desired, reason = 0, ""
+        elif current > most:
+            desired, reason = most, "Current number of replicas above Spec.MaxReplicas"
+        elif current < least:
+            desired, reason = least, "Current number of replicas below Spec.MinReplicas"
+        else:
+            desired, reason = await self._recommend(report, history, scale)
+        if desired != current:
+            await self._write(report, kind, scale, desired, reason)
+            history.scale(desired - current, report.now)
+            report.status["lastScaleTime"] = timestamps.format_time(report.now)
+        report.status["desiredReplicas"] = desired
+
+    async def _target(self, report: Report) -> tuple[Kind, Object]:
+        """The kind of what is scaled, and its Scale."""
+        reference = report.spec["scaleTargetRef"]
+        api_version, kind_name = reference.get("apiVersion") or "v1", reference["kind"]
+        kind = self._served.find(api_version, kind_name)
+        try:
+            if kind is None:
+                text = (
+                    f'no matches for kind "{kind_name}" in group "{api_version.rpartition("/")[0]}"'
+                )
+                raise ApiError(text, code=404, reason="NotFound")
+            namespace = meta.namespace(report.autoscaler)
+            scale = await self._context.client.get(
+                kind, reference["name"], namespace, subresource="scale"
+            )
+        except (ApiError, TransportError) as error:
+            text = f"the HPA controller was unable to get the target's current scale: {error}"
+            event = ("FailedGetScale", str(error))
+            raise report.fail("AbleToScale", "FailedGetScale", text, event) from error
+        text = "the HPA controller was able to get the target's current scale"
+        report.say("AbleToScale", "True", "SucceededGetScale", text)
+        return kind, scale
+
+    async def _recommend(self, report: Report, history: History, scale: Object) -> tuple[int, str]:
+        """What the metrics ask for, within limits, and why. Raises CannotScale."""
+        current = scale["spec"]["replicas"]
+        best = await self._ask(report, self._subject(report, scale))
+        limited = autoscaler_limits.limit(
+            report.spec,
+            history,
+            current,
+            best.replicas,
+            report.now,
+            self._config.downscale_stabilization,
+        )
+        report.say("AbleToScale", "True", *limited.stable)
+        report.say("ScalingLimited", str(limited.is_limited), *limited.limit)
+        above = best.replicas > current
+        return limited.replicas, f"{best.metric} above target" if above else (
+            "All metrics below target"
+        )
+
+    async def _ask(self, report: Report, subject: Subject) -> Proposal:
+        """The largest proposal. Raises CannotScale."""
+        proposals: list[Proposal] = []
+        failures: list[MetricFailure] = []
+        statuses: list[Object] = []
+        for metric in report.spec.get("metrics") or ():
+            try:
+                proposals.append(await self._metrics.propose(metric, subject, report.now))
+                statuses.append(proposals[-1].status)
+            except MetricFailure as failure:
+                report.warn(failure.reason, str(failure))
+                failures.append(failure)
+                statuses.append({"type": ""})
+        report.status["currentMetrics"] = statuses
+        best = max(proposals, key=lambda each: each.replicas, default=None)
+        if best is None or (failures and best.replicas < subject.replicas):
+            first = failures[0]
+            count = f"{len(failures)} invalid out of {len(statuses)}"
+            summary = f"invalid metrics ({count}), first error is: {first.summary}"
+            text = f"the HPA was unable to compute the replica count: {first}"
+            event = ("FailedComputeMetricsReplicas", summary)
+            raise report.fail("ScalingActive", first.reason, text, event)
+        text = f"the HPA was able to successfully calculate a replica count from {best.metric}"
+        report.say("ScalingActive", "True", "ValidMetricFound", text)
+        return best
+
+    def _subject(self, report: Report, scale: Object) -> Subject:
+        """Raises CannotScale if it is not clear which pods are the target's."""
+        text = (scale.get("status") or {}).get("selector") or ""
+        if not text:
+            message = "the HPA target's scale is missing a selector"
+            event = ("SelectorRequired", "selector is required")
+            raise report.fail("ScalingActive", "InvalidSelector", message, event)
+        try:
+            selector = label_selectors.parse(text)
+        except SelectorError as error:
+            message = (
+                f"couldn't convert selector into a corresponding internal selector object: {error}"
+            )
+            event = ("InvalidSelector", message)
+            raise report.fail("ScalingActive", "InvalidSelector", message, event) from None
+        key, namespace = meta.key(report.autoscaler), meta.namespace(report.autoscaler)
+        self._selectors[key] = selector
+        found = self._pods.by_index(NAMESPACE_INDEX, namespace)
+        pods = [pod for pod in found if selector.matches(meta.labels(pod))]
+        if rivals := self._selecting(namespace, pods) - {key}:
+            names = " ".join(sorted({key, *rivals}))
+            message = (
+                f"pods by selector {text} are controlled by more than one HPA (e.g. [{names}])"
+            )
+            event = ("AmbiguousSelector", message)
+            raise report.fail("ScalingActive", "AmbiguousSelector", message, event)
+        replicas = scale["spec"]["replicas"]
+        return Subject(namespace, text, pods, replicas, self._tolerances(report.spec))
+
+    def _selecting(self, namespace: str, pods: list[Object]) -> set[str]:
+        """The autoscalers whose targets have one of the pods."""
+        return {
+            key
+            for key, selector in self._selectors.items()
+            if meta.split_key(key)[0] == namespace
+            and any(selector.matches(meta.labels(pod)) for pod in pods)
+        }
+
+    def _tolerances(self, spec: Object) -> Tolerances:
+        def of(direction: str) -> float:
+            rules: dict[str, Any] = (spec.get("behavior") or {}).get(direction) or {}
+            given = rules.get("tolerance")
+            return self._config.tolerance if given is None else float(quantity.parse(given))
+
+        return Tolerances(of("scaleDown"), of("scaleUp"))
+
+    async def _write(
+        self, report: Report, kind: Kind, scale: Object, replicas: int, reason: str
+    ) -> None:
+        """Raises CannotScale."""
+        # Whatever else has changed at the target meanwhile, this is how many it needs.
+        metadata = {"name": meta.name(scale), "namespace": meta.namespace(scale)}
+        wanted = {**scale, "metadata": metadata, "spec": {"replicas": replicas}}
+        try:
+            await self._context.client.update(kind, wanted, "scale")
+        except (ApiError, TransportError) as error:
+            text = f"the HPA controller was unable to update the target scale: {error}"
+            event = ("FailedRescale", f"New size: {replicas}; reason: {reason}; error: {error}")
+            raise report.fail("AbleToScale", "FailedUpdateScale", text, event) from error
+        text = f"the HPA controller was able to update the target scale to {replicas}"
+        report.say("AbleToScale", "True", "SucceededRescale", text)
+        report.tell("SuccessfulRescale", f"New size: {replicas}; reason: {reason}")

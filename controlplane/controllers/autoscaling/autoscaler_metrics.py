@@ -1,0 +1,147 @@
+"""What one metric of an autoscaler asks for, from where its values are kept."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from podling.controlplane.controllers.autoscaling import autoscaler_replicas
+from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
+    AutoscalerConfig,
+    AverageValue,
+    MetricError,
+    PodMetric,
+    Target,
+    Tolerances,
+    Utilization,
+    amount_text,
+)
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.kinds import Kind
+from podling.kube.objects import quantity
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+
+POD_METRICS = Kind("metrics.k8s.io", "v1beta1", "PodMetrics", "pods", True)
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """A number of replicas, and where it comes from."""
+
+    replicas: int
+    metric: str
+    """For people."""
+    status: Object
+    """One of `status.currentMetrics`."""
+
+
+class MetricFailure(Exception):
+    """A metric that cannot be had."""
+
+    def __init__(self, reason: str, message: str, summary: str) -> None:
+        """`message`: for the Event `reason`; `summary`: as one of several metrics."""
+        super().__init__(message)
+        self.reason = reason
+        self.summary = summary
+
+
+@dataclass(frozen=True, slots=True)
+class Subject:
+    """What is scaled."""
+
+    namespace: str
+    selector: str
+    pods: Sequence[Object]
+    replicas: int
+    tolerances: Tolerances
+
+
+class Metrics:
+    """Asks the resource metrics API; custom and external ones come with adapters, and there are no
+    aggregated API servers yet."""
+
+    def __init__(self, client: Client, config: AutoscalerConfig) -> None:
+        self._client = client
+        self._config = config
+
+    async def propose(self, spec: Object, subject: Subject, now: float) -> Proposal:
+        """Raises MetricFailure."""
+        kind = spec["type"]
+        if kind not in ("Resource", "ContainerResource"):
+            raise _not_served(spec, subject.namespace)
+        field = kind[0].lower() + kind[1:]
+        source = spec[field]
+        resource, container = source["name"], source.get("container", "")
+        try:
+            proposal = await self._propose(source, subject, now)
+        except MetricError as error:
+            called = f"{container} container" if container else f"{resource} resource"
+            summary = f"failed to get {called} metric value: {error}"
+            raise MetricFailure(f"FailedGet{kind}Metric", str(error), summary) from None
+        named = {"name": resource} | ({"container": container} if container else {})
+        status = {"type": kind, field: {**named, "current": proposal.status}}
+        return Proposal(proposal.replicas, proposal.metric, status)
+
+    async def _propose(self, source: Object, subject: Subject, now: float) -> Proposal:
+        """Its status is that of the value alone. Raises MetricError."""
+        resource, container = source["name"], source.get("container", "")
+        percent = source["target"].get("averageUtilization")
+        try:
+            found = await self._measured(resource, container, subject)
+            groups = autoscaler_replicas.group(subject.pods, found, resource, self._config, now)
+            target: Target
+            if percent is None:
+                amount = quantity.parse(source["target"]["averageValue"]).milli_value()
+                target, metric = AverageValue(amount), f"{resource} resource"
+            else:
+                requests = autoscaler_replicas.requests(subject.pods, resource, container)
+                of = "container resource" if container else "resource"
+                metric = f"{resource} {of} utilization (percentage of request)"
+                target = Utilization(percent, requests)
+            wanted = autoscaler_replicas.replicas(
+                groups, target, subject.replicas, subject.tolerances
+            )
+        except MetricError as error:
+            what = "usage" if percent is None else "utilization"
+            raise MetricError(f"failed to get {resource} {what}: {error}") from None
+        used = amount_text(autoscaler_replicas.average(groups.ready), resource)
+        return Proposal(wanted, metric, {**target.status(groups.ready), "averageValue": used})
+
+    async def _measured(
+        self, resource: str, container: str, subject: Subject
+    ) -> dict[str, PodMetric]:
+        text = f"unable to get metrics for resource {resource}"
+        try:
+            found = await self._client.list(
+                POD_METRICS, subject.namespace, label_selector=subject.selector
+            )
+        except (ApiError, TransportError) as error:
+            reason = f"unable to fetch metrics from resource metrics API: {error}"
+            raise MetricError(f"{text}: {reason}") from error
+        if not found.items:
+            raise MetricError(f"{text}: no metrics returned from resource metrics API")
+        return autoscaler_replicas.measured(found.items, resource, container)
+
+
+def _not_served(spec: Object, namespace: str) -> MetricFailure:
+    """Of metrics that are not about the resources of pods."""
+    kind = spec["type"]
+    source = spec.get(kind.lower()) or {}
+    name = (source.get("metric") or {}).get("name", "")
+    api = "external" if kind == "External" else "custom"
+    missing = (
+        f"unable to fetch metrics from {api} metrics API: "
+        f"no {api} metrics API ({api}.metrics.k8s.io) registered"
+    )
+    match kind:
+        case "Pods":
+            message, of = f"unable to get metric {name}: {missing}", "pods"
+        case "Object":
+            about = source["describedObject"]
+            place = f"{about['kind']} {namespace}/{about['name']}"
+            message, of = f"unable to get metric {name} on {place}: {missing}", "object"
+        case _:
+            message = f"unable to get external metric {namespace}/{name}: {missing}"
+            of = f"{name} external"
+    summary = f"failed to get {of} metric value: {message}"
+    return MetricFailure(f"FailedGet{kind}Metric", message, summary)

@@ -1,0 +1,1 @@
+"""Controllers of workloads that run to completion: Job and CronJob."""

@@ -1,0 +1,196 @@
+"""CronJob: a Job at each minute that its schedule names."""
+
+from collections.abc import Sequence
+
+from podling.controlplane.controllers import indexes
+from podling.controlplane.controllers.batch import cron_schedule, job_pods
+from podling.controlplane.controllers.batch.cron_schedule import ScheduleError, Starts
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import Controller
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
+from podling.kube.objects.meta import Object
+
+SCHEDULED_AT = "batch.kubernetes.io/cronjob-scheduled-timestamp"
+SLACK = 0.1
+"""Seconds that are added to the next start, because clocks may be slightly behind."""
+
+
+class CronJobController(Controller):
+    """Reconciles the keys of CronJobs."""
+
+    def __init__(self, context: ControllerContext, workers: int) -> None:
+        super().__init__(context, kinds.CRON_JOB, owns=(kinds.JOB,), workers=workers)
+        self._jobs = context.informers.informer(kinds.JOB)
+
+    async def reconcile(self, key: str) -> Result:
+        cron_job = self.owners.get(key)
+        if cron_job is None:
+            return DONE
+        jobs = indexes.controlled_by(self._jobs, cron_job)
+        jobs = await self._clean_up(cron_job, jobs)
+        status = self._followed(cron_job, await self._with_unseen(cron_job, jobs))
+        wait = None
+        if not meta.is_deleting(cron_job) and not cron_job["spec"].get("suspend"):
+            wait = await self._schedule(cron_job, jobs, status)
+        if status != (cron_job.get("status") or {}):
+            updated = {**cron_job, "status": status}
+            await self.context.client.update(kinds.CRON_JOB, updated, subresource="status")
+        return DONE if wait is None else RequeueAfter(wait + SLACK)
+
+    async def _schedule(
+        self, cron_job: Object, jobs: Sequence[Object], status: Object
+    ) -> float | None:
+        """Start what is due; returns the seconds until the next start."""
+        record = self.context.recorder.event
+        try:
+            found = cron_schedule.starts(cron_job, self.context.clock())
+        except ScheduleError as error:
+            record(cron_job, WARNING, error.reason, str(error))
+            return None
+        if found.due is None:
+            return found.upcoming
+        if found.missed_many:
+            text = (
+                "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or "
+                "check clock skew"
+            )
+            record(cron_job, WARNING, "TooManyMissedTimes", text)
+        name = cron_schedule.job_name(cron_job, found.due)
+        if found.too_late:
+            text = f"Missed scheduled time to start a job: {found.due}"
+            record(cron_job, WARNING, "MissSchedule", text)
+            return found.upcoming
+        if any(meta.name(job) == name for job in jobs):  # by a controller that died then
+            status["lastScheduleTime"] = timestamps.format_time(found.due.timestamp())
+            return found.upcoming
+        policy = cron_job["spec"].get("concurrencyPolicy")
+        if policy == "Forbid" and status.get("active"):
+            text = (
+                "Not starting job because prior execution is running and concurrency policy is "
+                "Forbid"
+            )
+            record(cron_job, NORMAL, "JobAlreadyActive", text)
+            return found.upcoming
+        if policy == "Replace":
+            for reference in status.pop("active", ()):
+                await self._delete(cron_job, reference["name"], reference["uid"])
+        await self._start(cron_job, found, name, status)
+        return found.upcoming
+
+    async def _start(self, cron_job: Object, found: Starts, name: str, status: Object) -> None:
+        assert found.due is not None
+        template, metadata = cron_job["spec"]["jobTemplate"], {}
+        for field in ("labels", "annotations"):
+            metadata[field] = dict(meta.metadata(template).get(field) or {})
+        metadata["annotations"][SCHEDULED_AT] = found.due.isoformat().replace("+00:00", "Z")
+        wanted = {
+            "apiVersion": kinds.JOB.api_version,
+            "kind": kinds.JOB.kind,
+            "metadata": {
+                **metadata,
+                "name": name,
+                "namespace": meta.namespace(cron_job),
+                "ownerReferences": [meta.controller_reference(cron_job)],
+            },
+            "spec": template["spec"],
+        }
+        record = self.context.recorder.event
+        try:
+            job = await self.context.client.create(kinds.JOB, wanted)
+            record(cron_job, NORMAL, "SuccessfulCreate", f"Created job {name}")
+        except AlreadyExists:
+            job = await self.context.client.get(kinds.JOB, name, meta.namespace(cron_job))
+            if not meta.is_controlled_by(job, cron_job):
+                return
+        except ApiError as error:
+            record(cron_job, WARNING, "FailedCreate", f"Error creating job: {error}")
+            raise
+        if not job_pods.is_finished(job):
+            status["active"] = [*status.get("active", ()), _reference(job)]
+        status["lastScheduleTime"] = timestamps.format_time(found.due.timestamp())
+
+    async def _with_unseen(self, cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
+        """The Jobs, and those in the status that the informer does not show yet."""
+        known = {meta.uid(job) for job in jobs}
+        found = list(jobs)
+        for reference in (cron_job.get("status") or {}).get("active") or ():
+            if reference["uid"] in known:
+                continue
+            name, namespace = reference["name"], meta.namespace(cron_job)
+            try:
+                job = await self.context.client.get(kinds.JOB, name, namespace)
+            except NotFound:
+                job = {}
+            if meta.uid(job) == reference["uid"]:
+                found.append(job)
+            else:
+                text = f"Active job went missing: {name}"
+                self.context.recorder.event(cron_job, NORMAL, "MissingJob", text)
+        return found
+
+    def _followed(self, cron_job: Object, jobs: Sequence[Object]) -> Object:
+        """The status, with what has become of the Jobs."""
+        status = dict(cron_job.get("status") or {})
+        active = {one["uid"] for one in status.pop("active", ())}
+        running = [job for job in jobs if not job_pods.is_finished(job)]
+        for job in jobs:
+            if job not in running and meta.uid(job) in active:
+                listed = (job.get("status") or {}).get("conditions")
+                how = "Complete" if conditions.is_true(listed, job_pods.COMPLETE) else "Failed"
+                text = f"Saw completed job: {meta.name(job)}, condition: {how}"
+                self.context.recorder.event(cron_job, NORMAL, "SawCompletedJob", text)
+        if running:
+            status["active"] = [_reference(job) for job in running]
+        ends = [(job.get("status") or {}).get("completionTime") for job in jobs]
+        if last := max(filter(None, (*ends, status.get("lastSuccessfulTime"))), default=None):
+            status["lastSuccessfulTime"] = last
+        return status
+
+    async def _clean_up(self, cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
+        """Delete the oldest finished Jobs beyond the limits; returns the others."""
+        gone = []
+        for kind, field, default in (
+            (job_pods.COMPLETE, "successfulJobsHistoryLimit", 3),
+            (job_pods.FAILED, "failedJobsHistoryLimit", 1),
+        ):
+            ended = [
+                job
+                for job in jobs
+                if conditions.is_true((job.get("status") or {}).get("conditions"), kind)
+            ]
+            ended.sort(key=lambda job: (job["status"].get("startTime") or "", meta.name(job)))
+            limit = cron_job["spec"].get(field, default)
+            gone += ended[: max(0, len(ended) - limit)]
+        for job in gone:
+            if not meta.is_deleting(job):
+                await self._delete(cron_job, meta.name(job), meta.uid(job))
+        return [job for job in jobs if job not in gone]
+
+    async def _delete(self, cron_job: Object, name: str, uid: str) -> None:
+        try:
+            await self.context.client.delete(
+                kinds.JOB,
+                name,
+                meta.namespace(cron_job),
+                uid=uid,
+                propagation_policy="Background",
+            )
+        except NotFound:
+            return
+        text = f"Deleted job {name}"
+        self.context.recorder.event(cron_job, NORMAL, "SuccessfulDelete", text)
+
+
+def _reference(job: Object) -> Object:
+    return {
+        "apiVersion": kinds.JOB.api_version,
+        "kind": kinds.JOB.kind,
+        "name": meta.name(job),
+        "namespace": meta.namespace(job),
+        "resourceVersion": meta.resource_version(job),
+        "uid": meta.uid(job),
+    }

@@ -1,0 +1,191 @@
+"""Job: pods that run to their end."""
+
+from collections.abc import Iterable, Sequence
+
+from podling.controlplane.controllers import batches, indexes
+from podling.controlplane.controllers.batch import job_pods, job_tally
+from podling.controlplane.controllers.batch.job_pods import JobPlan
+from podling.controlplane.controllers.batch.job_tally import FINALIZER, INDEX, Tally
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.pod_control import PodControl, pod_from_template
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects.errors import NotFound
+from podling.kube.objects.meta import Object
+
+MANAGER = "kubernetes.io/job-controller"
+"""In `spec.managedBy`: this controller. Jobs with another value are left to theirs."""
+INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
+AT_A_TIME = 50
+"""Concurrent requests."""
+
+
+class JobController(Controller):
+    """Reconciles the keys of Jobs."""
+
+    def __init__(self, context: ControllerContext, workers: int, backoff: float) -> None:
+        """`backoff`: seconds until the first failed pod is replaced."""
+        super().__init__(context, kinds.JOB, owns=(kinds.POD,), workers=workers)
+        self._backoff = backoff
+        self._pods = PodControl(context, kinds.JOB)
+        self._pods.pods.add_index(indexes.NAMESPACE_INDEX, indexes.by_namespace)
+        self.observe(self._pods.pods, self._pods.observe)
+
+    async def reconcile(self, key: str) -> Result:
+        job = self.owners.get(key)
+        if job is None:
+            self._pods.forget(key)
+            await self._release(self._orphans(key))
+            return DONE
+        if job["spec"].get("managedBy", MANAGER) != MANAGER:
+            return DONE
+        if job_pods.is_finished(job):
+            held = filter(job_tally.has_finalizer, indexes.controlled_by(self._pods.pods, job))
+            await self._release(held)
+            return await self._expire(job)
+        behind = self._pods.behind(key)
+        pods = await self._confirm(job, await self._pods.claim(job))
+        now = self.context.clock()
+        plan = job_pods.plan_job(job, pods, now, self._backoff, bool(behind))
+        if plan.status != job.get("status"):
+            updated = {**job, "status": plan.status}
+            await self.context.client.update(kinds.JOB, updated, subresource="status")
+            self._tell_changes(job, plan.status)
+        await self._release(plan.release)
+        await self._carry_out(job, pods, plan)
+        waits = [one for one in (behind, plan.wait) if one]
+        return RequeueAfter(min(waits)) if waits else DONE
+
+    async def _confirm(self, job: Object, pods: Sequence[Object]) -> list[Object]:
+        """The pods, with the newest state of each that is to be counted now.
+
+        The copy of a controller that has just begun to lead may be from before its predecessor
+        counted a pod and took the finalizer away.
+        """
+        tally = Tally(job, pods)
+        newest: dict[str, Object | None] = {}
+
+        async def look(pod: Object) -> None:
+            name, namespace = meta.name(pod), meta.namespace(pod)
+            try:
+                found = await self.context.client.get(kinds.POD, name, namespace)
+            except NotFound:
+                found = {}
+            newest[meta.uid(pod)] = found if meta.uid(found) == meta.uid(pod) else None
+
+        ended = [*tally.succeeded, *tally.failed]
+        for start in range(0, len(ended), AT_A_TIME):
+            failure = await batches.all_of(ended[start : start + AT_A_TIME], look, self.name)
+            if failure is not None:
+                raise failure
+        confirmed = (newest.get(meta.uid(pod), pod) for pod in pods)
+        return [pod for pod in confirmed if pod is not None]
+
+    async def _carry_out(self, job: Object, pods: Sequence[Object], plan: JobPlan) -> None:
+        failure = await self._pods.delete(job, plan.delete)
+        tally = Tally(job, pods)
+        fresh = [self._new_pod(job, tally, index) for index in plan.create]
+        failure = await self._pods.create(job, fresh) or failure
+        if failure is not None:
+            raise failure
+
+    def _new_pod(self, job: Object, tally: Tally, index: int | None) -> Object:
+        base = meta.name(job) if index is None else f"{meta.name(job)}-{index}"
+        pod = pod_from_template(job, job["spec"]["template"], self._pods.name(base))
+        metadata, spec = pod["metadata"], pod["spec"]
+        metadata["finalizers"] = [*metadata.get("finalizers", ()), FINALIZER]
+        if index is None:
+            return pod
+        place = {INDEX: str(index)}
+        metadata["generateName"] = f"{base}-"
+        metadata["labels"] = {**metadata.get("labels", {}), **place}
+        metadata["annotations"] = {**metadata.get("annotations", {}), **place}
+        if job["spec"].get("backoffLimitPerIndex") is not None:
+            metadata["annotations"] |= job_tally.next_failures(tally, index)
+        pod["spec"] = {**spec, "hostname": base}
+        for field in ("initContainers", "containers"):
+            if containers := spec.get(field):
+                pod["spec"][field] = [_with_index(one) for one in containers]
+        return pod
+
+    async def _release(self, pods: Iterable[Object]) -> None:
+        """Let go of pods that are counted."""
+
+        async def release(pod: Object) -> None:
+            kept = [one for one in meta.finalizers(pod) if one != FINALIZER]
+            same = {"uid": meta.uid(pod), "resourceVersion": meta.resource_version(pod)}
+            patch = {"metadata": {**same, "finalizers": kept or None}}
+            try:
+                name, namespace = meta.name(pod), meta.namespace(pod)
+                await self.context.client.patch(kinds.POD, name, patch, namespace)
+            except NotFound:
+                return
+
+        waiting = list(pods)
+        for start in range(0, len(waiting), AT_A_TIME):
+            failure = await batches.all_of(waiting[start : start + AT_A_TIME], release, self.name)
+            if failure is not None:
+                raise failure
+
+    def _orphans(self, key: str) -> list[Object]:
+        """Pods whose Job is gone and which still have its finalizer."""
+        namespace, name = meta.split_key(key)
+        return [
+            pod
+            for pod in self._pods.pods.by_index(indexes.NAMESPACE_INDEX, namespace)
+            if job_tally.has_finalizer(pod)
+            and (controller := meta.controller_of(pod)) is not None
+            and (controller.get("kind"), controller.get("name")) == (kinds.JOB.kind, name)
+        ]
+
+    async def _expire(self, job: Object) -> Result:
+        """Delete a finished Job when its time is up."""
+        seconds = job["spec"].get("ttlSecondsAfterFinished")
+        if seconds is None or meta.is_deleting(job):
+            return DONE
+        ended = max(
+            timestamps.parse_time(one["lastTransitionTime"])
+            for one in job["status"]["conditions"]
+            if one["type"] in (job_pods.COMPLETE, job_pods.FAILED) and one["status"] == "True"
+        )
+        left = ended + seconds - self.context.clock()
+        if left > 0:
+            return RequeueAfter(left)
+        try:
+            await self.context.client.delete(
+                kinds.JOB,
+                meta.name(job),
+                meta.namespace(job),
+                uid=meta.uid(job),
+                propagation_policy="Foreground",
+            )
+        except NotFound:
+            return DONE
+        return DONE
+
+    def _tell_changes(self, job: Object, status: Object) -> None:
+        """Events for conditions that have changed."""
+        before = (job.get("status") or {}).get("conditions")
+        for one in status.get("conditions") or ():
+            old = conditions.find(before, one["type"])
+            if old is not None and old.get("status") == one["status"]:
+                continue
+            if one["type"] == job_pods.COMPLETE:
+                self.context.recorder.event(job, NORMAL, "Completed", "Job completed")
+            elif one["type"] == job_pods.FAILED:
+                self.context.recorder.event(job, WARNING, one["reason"], one["message"])
+            elif one["type"] == job_pods.SUSPENDED:
+                reason = "Suspended" if one["status"] == "True" else "Resumed"
+                self.context.recorder.event(job, NORMAL, reason, one["message"])
+
+
+def _with_index(container: Object) -> Object:
+    """A container with its pod's completion index in the environment."""
+    variables = container.get("env") or []
+    if any(one["name"] == INDEX_VARIABLE for one in variables):
+        return container
+    source = {"fieldRef": {"fieldPath": f"metadata.labels['{INDEX}']"}}
+    return {**container, "env": [*variables, {"name": INDEX_VARIABLE, "valueFrom": source}]}

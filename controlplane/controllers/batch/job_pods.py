@@ -1,0 +1,304 @@
+"""What a Job does next: which pods it creates, deletes and counts, and how it ends; pure.
+
+Every pod that ends is counted once, even if a controller dies at any point. A finalizer keeps the
+pod until that is done, in three steps that each may be repeated:
+
+    the pod ends                                 its uid goes into status.uncountedTerminatedPods
+    the status has its uid                       its finalizer is taken away
+    its uid is there, and the finalizer is not   the uid goes, and the counter grows by one
+
+Successes of an Indexed Job are counted by index, which needs no uids.
+Source: the Kubernetes document "Jobs", pkg/controller/job.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from podling.controlplane.controllers import pod_ranking, pod_state
+from podling.controlplane.controllers.batch import job_policies
+from podling.controlplane.controllers.batch.job_policies import FAIL_JOB
+from podling.controlplane.controllers.batch.job_tally import (
+    Tally,
+    all_failures,
+    has_finalizer,
+    index_of,
+)
+from podling.kube.objects import conditions, job_indexes, meta, timestamps
+from podling.kube.objects.meta import Object
+
+BURST = 500
+"""The most pods that are created or deleted in one go."""
+BACKOFF_CAP = 600.0
+
+SUCCEEDING, COMPLETE = "SuccessCriteriaMet", "Complete"
+FAILING, FAILED = "FailureTarget", "Failed"
+SUSPENDED = "Suspended"
+
+
+@dataclass(frozen=True, slots=True)
+class End:
+    """How a Job ends: the condition it has until its last pods are gone, and why."""
+
+    type: str
+    reason: str
+    message: str
+
+    @property
+    def final(self) -> str:
+        return COMPLETE if self.type == SUCCEEDING else FAILED
+
+
+@dataclass(slots=True)
+class JobPlan:
+    """The next step, in the order in which it is to be taken."""
+
+    status: Object
+    """Written first, if it has changed."""
+    release: list[Object] = field(default_factory=list)
+    """Pods that are counted in the status, whose finalizer can go."""
+    delete: list[Object] = field(default_factory=list)
+    create: list[int | None] = field(default_factory=list)
+    """Completion indexes; None for each pod of a Job without."""
+    wait: float = 0.0
+    """Seconds until another look, if that is due without a change."""
+
+
+def is_finished(job: Object) -> bool:
+    listed = (job.get("status") or {}).get("conditions")
+    return conditions.is_true(listed, COMPLETE) or conditions.is_true(listed, FAILED)
+
+
+def plan_job(
+    job: Object, pods: Sequence[Object], now: float, backoff: float, behind: bool
+) -> JobPlan:
+    """`backoff`: seconds before the pod after the first failure; doubles with each further one.
+
+    `behind`: `pods` lack some that were created or deleted, so that no number is certain.
+    """
+    tally = Tally(job, pods)
+    status = _begun(job, now)
+    plan = JobPlan(status)
+    end = _known_end(job) or _failure(job, tally, now) or _success_by_policy(job, tally)
+    if end is not None:
+        plan.delete = list(tally.active)
+    elif not behind and not meta.is_deleting(job):
+        _manage(plan, job, tally, now, backoff)
+        end = _completion(job, tally)
+    _account(plan, tally, end)
+    _set_conditions(plan, job, tally, end, now, behind)
+    if end is None and (left := _until_deadline(job, status, now)) is not None:
+        plan.wait = min(filter(None, (plan.wait, left)))
+    return plan
+
+
+def _begun(job: Object, now: float) -> Object:
+    status = dict(job.get("status") or {})
+    if not job["spec"].get("suspend"):
+        status.setdefault("startTime", timestamps.format_time(now))
+    return status
+
+
+def _known_end(job: Object) -> End | None:
+    """What was decided before holds."""
+    listed = (job.get("status") or {}).get("conditions")
+    for kind in (SUCCEEDING, FAILING):
+        found = conditions.find(listed, kind)
+        if found is not None and found.get("status") == conditions.TRUE:
+            return End(kind, found.get("reason", ""), found.get("message", ""))
+    return None
+
+
+def _failure(job: Object, tally: Tally, now: float) -> End | None:
+    spec, status = job["spec"], job.get("status") or {}
+    for pod in tally.pods:
+        if spec.get("podFailurePolicy") and tally.is_failed(pod):
+            verdict = job_policies.judge(job, pod)
+            if verdict.action == FAIL_JOB:
+                return End(FAILING, "PodFailurePolicy", verdict.message)
+    if tally.failures > spec.get("backoffLimit", 6) or _restarted_too_often(job, tally):
+        text = "Job has reached the specified backoff limit"
+        return End(FAILING, "BackoffLimitExceeded", text)
+    left = _until_deadline(job, status, now)
+    if left is not None and left <= 0:
+        text = "Job was active longer than specified deadline"
+        return End(FAILING, "DeadlineExceeded", text)
+    if failed := len(tally.failed_indexes):
+        most = spec.get("maxFailedIndexes")
+        if most is not None and failed > most:
+            text = "Job has exceeded the specified maximal number of failed indexes"
+            return End(FAILING, "MaxFailedIndexesExceeded", text)
+        if failed + len(tally.succeeded_indexes) >= (tally.completions or 0):
+            return End(FAILING, "FailedIndexes", "Job has failed indexes")
+    return None
+
+
+def _until_deadline(job: Object, status: Object, now: float) -> float | None:
+    """Seconds that the Job may still be active; None: it has no deadline, or is not active."""
+    deadline, started = job["spec"].get("activeDeadlineSeconds"), status.get("startTime")
+    if not deadline or not started or job["spec"].get("suspend"):
+        return None
+    return float(timestamps.parse_time(started) + deadline - now)
+
+
+def _restarted_too_often(job: Object, tally: Tally) -> bool:
+    """Containers that are restarted in their pods fail as well."""
+    if job["spec"]["template"]["spec"].get("restartPolicy") != "OnFailure":
+        return False
+    restarts = sum(
+        one.get("restartCount", 0)
+        for pod in tally.pods
+        if pod_state.phase(pod) in ("Running", "Pending")
+        for field_ in ("initContainerStatuses", "containerStatuses")
+        for one in (pod.get("status") or {}).get(field_) or ()
+    )
+    return bool(restarts >= max(1, job["spec"].get("backoffLimit", 6)))
+
+
+def _success_by_policy(job: Object, tally: Tally) -> End | None:
+    if not job["spec"].get("successPolicy"):
+        return None
+    why = job_policies.success(job, tally.succeeded_indexes)
+    return End(SUCCEEDING, "SuccessPolicy", why) if why else None
+
+
+def _completion(job: Object, tally: Tally) -> End | None:
+    wanted = 1 if tally.completions is None else tally.completions
+    if tally.active or tally.successes < wanted:
+        return None
+    return End(SUCCEEDING, "CompletionsReached", "Reached expected number of succeeded pods")
+
+
+def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float) -> None:
+    """Have as many active pods as there should be."""
+    spec, active = job["spec"], len(tally.active)
+    if spec.get("suspend"):
+        plan.delete = list(tally.active)
+        return
+    parallelism = spec.get("parallelism", 1)
+    if tally.completions is not None:
+        wanted = max(0, min(parallelism, tally.completions - tally.successes))
+    else:
+        wanted = active if tally.successes else parallelism
+    plan.delete = _surplus(tally, active - wanted, now)[:BURST]
+    if plan.delete:
+        return
+    missing = wanted - active - (len(tally.terminating) if tally.replaces_failed_only else 0)
+    if missing <= 0:
+        return
+    per_index = spec.get("backoffLimitPerIndex") is not None
+    if not per_index and (wait := _wait_after_failures(tally, now, backoff)):
+        plan.wait = wait
+        return
+    if not tally.is_indexed:
+        plan.create = [None] * min(missing, BURST)
+        return
+    waits = []
+    for index in _pending_indexes(tally, min(missing, BURST)):
+        last = tally.to_replace.get(index)
+        count = 0 if last is None else all_failures(last) + 1
+        since = 0.0 if last is None else pod_state.finished_at(last)
+        if wait := _remaining(count, since, now, backoff):
+            waits.append(wait)
+        else:
+            plan.create.append(index)
+    plan.wait = min(waits, default=0.0)
+
+
+def _surplus(tally: Tally, count: int, now: float) -> list[Object]:
+    """At least `count` active pods: first those whose index is taken or none of the Job's."""
+    extra: list[Object] = []
+    kept = pod_ranking.rank_for_deletion(tally.active, (), len(tally.active), now)
+    if tally.is_indexed:
+        crowd = Counter(map(index_of, kept))
+        for pod in tuple(kept):
+            index = index_of(pod)
+            if not tally.counts(pod) or crowd[index] > 1:
+                crowd[index] -= 1
+                extra.append(pod)
+                kept.remove(pod)
+    return extra + kept[: max(0, count - len(extra))]
+
+
+def _pending_indexes(tally: Tally, count: int) -> list[int]:
+    busy = {index_of(pod) for pod in tally.active} | tally.succeeded_indexes | tally.failed_indexes
+    if tally.replaces_failed_only:
+        busy |= {index_of(pod) for pod in tally.terminating}
+    pending = (index for index in range(tally.completions or 0) if index not in busy)
+    return [index for index, _ in zip(pending, range(count), strict=False)]
+
+
+def _wait_after_failures(tally: Tally, now: float, backoff: float) -> float:
+    """Longer with every failure since the last success."""
+    succeeded = (p for p in tally.pods if pod_state.phase(p) == "Succeeded")
+    last = max(map(pod_state.finished_at, succeeded), default=0.0)
+    failed = [pod_state.finished_at(pod) for pod in tally.pods if tally.is_failed(pod)]
+    since = [time for time in failed if time > last]
+    return _remaining(len(since), max(since, default=0.0), now, backoff)
+
+
+def _remaining(failures: int, last: float, now: float, backoff: float) -> float:
+    if not failures:
+        return 0.0
+    return max(0.0, last + min(BACKOFF_CAP, backoff * 2.0 ** min(failures - 1, 20)) - now)
+
+
+def _account(plan: JobPlan, tally: Tally, end: End | None) -> None:
+    """Count what has ended; see the module's text."""
+    status, lists = plan.status, {}
+    for key, uids in tally.uncounted.items():
+        lists[key] = [uid for uid in uids if uid in tally.held]
+        if settled := len(uids) - len(lists[key]):
+            status[key] = (status.get(key) or 0) + settled
+    if not tally.is_indexed:
+        lists["succeeded"] += map(meta.uid, tally.succeeded)
+    waiting = {meta.uid(pod) for pod in tally.to_replace.values()} if end is None else set()
+    counted = [pod for pod in tally.counted_failures if meta.uid(pod) not in waiting]
+    lists["failed"] += map(meta.uid, counted)
+    over = end is not None or meta.is_deleting(tally.job)
+    plan.release = [
+        pod
+        for pod in tally.pods
+        if has_finalizer(pod)
+        and meta.uid(pod) not in waiting
+        and (over or pod_state.phase(pod) == "Succeeded" or tally.is_failed(pod))
+    ]
+    status["uncountedTerminatedPods"] = {key: uids for key, uids in lists.items() if uids}
+    if tally.is_indexed:
+        status["succeeded"] = len(tally.succeeded_indexes)
+        status["completedIndexes"] = job_indexes.text(tally.succeeded_indexes)
+        if tally.job["spec"].get("backoffLimitPerIndex") is not None:
+            status["failedIndexes"] = job_indexes.text(tally.failed_indexes)
+    status["active"] = len(tally.active)
+    status["ready"] = sum(map(pod_state.is_ready, tally.active))
+    status["terminating"] = len(tally.terminating)
+
+
+def _set_conditions(
+    plan: JobPlan, job: Object, tally: Tally, end: End | None, now: float, behind: bool
+) -> None:
+    status, listed = plan.status, plan.status.get("conditions")
+    if end is not None:
+        listed = conditions.set_condition(listed, end.type, "True", end.reason, end.message, now)
+        settled = not (status["uncountedTerminatedPods"] or plan.release or behind)
+        if settled and not tally.active and not tally.terminating:
+            listed = conditions.set_condition(
+                listed, end.final, "True", end.reason, end.message, now
+            )
+            if end.final == COMPLETE:
+                status["completionTime"] = timestamps.format_time(now)
+    elif job["spec"].get("suspend"):
+        text = "Job suspended"
+        listed = conditions.set_condition(listed, SUSPENDED, "True", "JobSuspended", text, now)
+        status.pop("startTime", None)
+    elif conditions.is_true(listed, SUSPENDED):
+        text = "Job resumed"
+        listed = conditions.set_condition(listed, SUSPENDED, "False", "JobResumed", text, now)
+        status["startTime"] = timestamps.format_time(now)
+    status["conditions"] = listed
+    for key in [key for key, value in status.items() if not value and key not in _KEPT]:
+        del status[key]
+
+
+_KEPT = ("uncountedTerminatedPods", "ready", "terminating")
+"""Go writes these even when they are empty."""

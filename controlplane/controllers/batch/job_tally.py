@@ -1,0 +1,139 @@
+"""The pods of a Job, sorted by what became of them; pure."""
+
+from collections.abc import Sequence
+from functools import cached_property
+
+from podling.controlplane.controllers import pod_state
+from podling.controlplane.controllers.batch import job_policies
+from podling.controlplane.controllers.batch.job_policies import FAIL_INDEX, IGNORE
+from podling.kube.objects import job_indexes, meta
+from podling.kube.objects.meta import Object
+
+FINALIZER = "batch.kubernetes.io/job-tracking"
+INDEX = "batch.kubernetes.io/job-completion-index"
+INDEX_FAILURES = "batch.kubernetes.io/job-index-failure-count"
+INDEX_IGNORED = "batch.kubernetes.io/job-index-ignored-failure-count"
+
+
+class Tally:
+    """The pods of a Job, sorted by what became of them."""
+
+    def __init__(self, job: Object, pods: Sequence[Object]) -> None:
+        self.job, self.pods = job, pods
+        spec, status = job["spec"], job.get("status") or {}
+        self.completions: int | None = spec.get("completions")
+        self.is_indexed = spec.get("completionMode") == "Indexed"
+        self.replaces_failed_only = spec.get("podReplacementPolicy") == "Failed"
+        self.active = [pod for pod in pods if pod_state.is_active(pod)]
+        self.terminating = [
+            pod for pod in pods if meta.is_deleting(pod) and not pod_state.is_finished(pod)
+        ]
+        self.uncounted: dict[str, list[str]] = {
+            key: list((status.get("uncountedTerminatedPods") or {}).get(key) or ())
+            for key in ("succeeded", "failed")
+        }
+        known = {uid for uids in self.uncounted.values() for uid in uids}
+        held = [pod for pod in pods if has_finalizer(pod)]
+        self.held = {meta.uid(pod) for pod in held}
+        fresh = [pod for pod in held if meta.uid(pod) not in known and self.counts(pod)]
+        self.succeeded = [pod for pod in fresh if pod_state.phase(pod) == "Succeeded"]
+        self.failed = [pod for pod in fresh if self.is_failed(pod)]
+        """Like `succeeded`, those that are in no counter and no list of the status yet."""
+
+    def counts(self, pod: Object) -> bool:
+        """Whether its completion index is one of the Job's."""
+        index = index_of(pod)
+        return not self.is_indexed or (index is not None and index < (self.completions or 0))
+
+    def is_failed(self, pod: Object) -> bool:
+        """A pod that is deleted while it runs failed, too, unless only failed ones are replaced."""
+        phase = pod_state.phase(pod)
+        deleted = meta.is_deleting(pod) and phase != "Succeeded" and not self.replaces_failed_only
+        return phase == "Failed" or deleted
+
+    @cached_property
+    def counted_failures(self) -> list[Object]:
+        """Those of `failed` that the failure policy does not ignore."""
+        return [pod for pod in self.failed if job_policies.judge(self.job, pod).action != IGNORE]
+
+    @cached_property
+    def failures(self) -> int:
+        """All that count against the back-off limit."""
+        old = (self.job.get("status") or {}).get("failed") or 0
+        return int(old) + len(self.uncounted["failed"]) + len(self.counted_failures)
+
+    @cached_property
+    def succeeded_indexes(self) -> set[int]:
+        listed = (self.job.get("status") or {}).get("completedIndexes") or ""
+        done = job_indexes.indexes(listed, self.completions or 0)
+        return done | {index for pod in self.succeeded if (index := index_of(pod)) is not None}
+
+    @cached_property
+    def failed_indexes(self) -> set[int]:
+        """With a back-off limit for each index: those that have used it up."""
+        limit = self.job["spec"].get("backoffLimitPerIndex")
+        if limit is None:
+            return set()
+        listed = (self.job.get("status") or {}).get("failedIndexes") or ""
+        found = job_indexes.indexes(listed, self.completions or 0)
+        for pod in self.failed:
+            action = job_policies.judge(self.job, pod).action
+            spent = action != IGNORE and _annotated(pod, INDEX_FAILURES) >= limit
+            if (action == FAIL_INDEX or spent) and (index := index_of(pod)) is not None:
+                found.add(index)
+        return found - self.succeeded_indexes
+
+    @cached_property
+    def successes(self) -> int:
+        if self.is_indexed:
+            return len(self.succeeded_indexes)
+        old = (self.job.get("status") or {}).get("succeeded") or 0
+        return int(old) + len(self.uncounted["succeeded"]) + len(self.succeeded)
+
+    @cached_property
+    def to_replace(self) -> dict[int, Object]:
+        """With a back-off limit for each index: the last failed pod of each that gets another.
+
+        It keeps its finalizer until then, because it knows how often its index has failed.
+        """
+        if self.job["spec"].get("backoffLimitPerIndex") is None:
+            return {}
+        busy = {index_of(pod) for pod in self.active} | self.succeeded_indexes | self.failed_indexes
+        failed = sorted(self.failed, key=pod_state.finished_at)
+        return {
+            index: pod
+            for pod in failed
+            if (index := index_of(pod)) is not None and index not in busy
+        }
+
+
+def has_finalizer(pod: Object) -> bool:
+    return FINALIZER in meta.finalizers(pod)
+
+
+def index_of(pod: Object) -> int | None:
+    """The completion index of a pod; None if it has none."""
+    text = meta.annotations(pod).get(INDEX, "")
+    return int(text) if text.isascii() and text.isdecimal() else None
+
+
+def next_failures(tally: Tally, index: int) -> dict[str, str]:
+    """Annotations of the next pod of `index`: how often it has failed before."""
+    last = tally.to_replace.get(index)
+    if last is None:
+        return {INDEX_FAILURES: "0"}
+    ignored = job_policies.judge(tally.job, last).action == IGNORE
+    counts = {
+        INDEX_FAILURES: _annotated(last, INDEX_FAILURES) + (not ignored),
+        INDEX_IGNORED: _annotated(last, INDEX_IGNORED) + ignored,
+    }
+    return {key: str(count) for key, count in counts.items() if count or key == INDEX_FAILURES}
+
+
+def all_failures(pod: Object) -> int:
+    return _annotated(pod, INDEX_FAILURES) + _annotated(pod, INDEX_IGNORED)
+
+
+def _annotated(pod: Object, key: str) -> int:
+    text = meta.annotations(pod).get(key, "0")
+    return int(text) if text.isascii() and text.isdecimal() else 0

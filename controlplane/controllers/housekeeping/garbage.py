@@ -1,0 +1,168 @@
+"""Garbage collection: what has lost all its owners is deleted.
+
+    background   the owner is gone; its dependents are found without owner, and deleted
+    foreground   the owner waits (finalizer foregroundDeletion) until its dependents are gone
+    orphan       the owner waits (finalizer orphan) until its dependents no longer name it
+
+Owners may name each other in a circle: none waits there for one that waits for it in turn.
+Source: the Kubernetes document "Garbage collection", pkg/controller/garbagecollector.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.housekeeping.owner_graph import (
+    FOREGROUND,
+    ORPHAN,
+    Node,
+    OwnerGraph,
+)
+from podling.controlplane.controllers.housekeeping.owner_lookup import Owner, OwnerLookup
+from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.kube.control.informer import Informer
+from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta
+from podling.kube.objects.errors import NotFound
+from podling.kube.objects.meta import Object
+
+
+@dataclass(frozen=True, slots=True)
+class GarbagePlan:
+    """What to do with one object that has owners."""
+
+    delete: str = ""
+    """The propagation policy to delete it with; empty: it stays."""
+    keep: tuple[Object, ...] | None = None
+    """The owner references that are left to it, if it loses some."""
+
+
+def plan_dependent(
+    node: Node, owners: Sequence[tuple[Object, Owner]], *, has_dependents: bool
+) -> GarbagePlan:
+    """Decide about an object by its owner references and the states of the owners."""
+    states = {state for _, state in owners}
+    if node.deleting or not owners or Owner.UNRESOLVED in states or states == {Owner.SOLID}:
+        return GarbagePlan()
+    if Owner.SOLID in states:
+        return GarbagePlan(keep=tuple(one for one, state in owners if state is Owner.SOLID))
+    if has_dependents and Owner.WAITING in states:
+        return GarbagePlan(delete="Foreground")
+    if ORPHAN in node.finalizers:
+        return GarbagePlan(delete="Orphan")
+    if FOREGROUND in node.finalizers:
+        return GarbagePlan(delete="Foreground")
+    return GarbagePlan(delete="Background")
+
+
+class GarbageCollector:
+    """Reconciles uids."""
+
+    name = "garbage"
+
+    def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+        self._context = context
+        self._client = context.client
+        self._served = served
+        self._graph = OwnerGraph()
+        self._owners = OwnerLookup(context, self._graph, served)
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), workers=workers
+        )
+
+    async def start(self) -> None:
+        await self._served.observe(self.observe)
+        await self._reconciler.start()
+
+    async def stop(self) -> None:
+        self._served.end(self.observe)
+        await self._reconciler.stop()
+
+    def observe(self, kind: Kind, informer: Informer, key: str) -> None:
+        """An object of a kind has changed."""
+        for uid in self._graph.observe(kind, key, informer.get(key)):
+            self._reconciler.enqueue(uid)
+
+    async def _reconcile(self, uid: str) -> Result:
+        node = self._graph.get(uid)
+        if node is None:
+            return DONE
+        try:
+            if node.deleting and ORPHAN in node.finalizers:
+                await self._orphan_dependents(node)
+            elif node.is_deleting_dependents:
+                await self._finish_foreground(node)
+            elif node.owners:
+                await self._check_owners(node)
+        except NotFound:
+            return DONE
+        return DONE
+
+    async def _check_owners(self, node: Node) -> None:
+        obj = self._read(node)
+        if obj is None:
+            return
+        owners = [(one, await self._owners.state(one, obj)) for one in meta.owner_references(obj)]
+        has_dependents = any(True for _ in self._graph.dependents(node.uid))
+        plan = plan_dependent(node, owners, has_dependents=has_dependents)
+        if plan.keep is not None:
+            kept = {"ownerReferences": list(plan.keep)}
+            await self._patch(node, kept, meta.resource_version(obj))
+        if plan.delete:
+            await self._delete(node, plan.delete, obj)
+
+    async def _finish_foreground(self, node: Node) -> None:
+        """Let the owner go when nothing that blocks it is left; else see to what is left."""
+        for dependent in self._graph.dependents(node.uid):
+            if not dependent.deleting:
+                self._reconciler.enqueue(dependent.uid)
+        if not self._graph.blocking(node.uid):
+            await self._drop_finalizer(node, FOREGROUND)
+
+    async def _orphan_dependents(self, node: Node) -> None:
+        for dependent in list(self._graph.dependents(node.uid)):
+            obj = self._read(dependent)
+            if obj is None:
+                continue
+            kept = [one for one in meta.owner_references(obj) if one.get("uid") != node.uid]
+            await self._patch(dependent, {"ownerReferences": kept}, meta.resource_version(obj))
+        await self._drop_finalizer(node, ORPHAN)
+
+    async def _drop_finalizer(self, node: Node, finalizer: str) -> None:
+        obj = self._read(node)
+        if obj is None or finalizer not in meta.finalizers(obj):
+            return
+        kept = [one for one in meta.finalizers(obj) if one != finalizer]
+        await self._patch(node, {"finalizers": kept}, meta.resource_version(obj))
+
+    def _read(self, node: Node) -> Object | None:
+        """The object as the cache has it; None if it is gone or another one by now.
+
+        Every write to it is conditional on its resourceVersion.
+        """
+        informer = self._served.informer(node.kind)
+        obj = None if informer is None else informer.get(node.key)
+        return obj if obj is not None and meta.uid(obj) == node.uid else None
+
+    async def _patch(self, node: Node, metadata: Object, resource_version: str) -> None:
+        namespace, name = meta.split_key(node.key)
+        conditional = {**metadata, "uid": node.uid, "resourceVersion": resource_version}
+        try:
+            await self._client.patch(node.kind, name, {"metadata": conditional}, namespace)
+        except NotFound:
+            return
+
+    async def _delete(self, node: Node, policy: str, obj: Object) -> None:
+        namespace, name = meta.split_key(node.key)
+        try:
+            await self._client.delete(
+                node.kind,
+                name,
+                namespace,
+                propagation_policy=policy,
+                uid=node.uid,
+                resource_version=meta.resource_version(obj),
+            )
+        except NotFound:
+            return

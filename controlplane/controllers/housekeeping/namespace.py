@@ -1,0 +1,152 @@
+"""Namespace deletion: everything in it goes, pods first, and then the namespace itself.
+
+A namespace that is being deleted is held by its finalizer `kubernetes`. Its contents are deleted
+kind by kind; while something is left (pods that are stopping, objects with finalizers) or cannot be
+deleted, conditions say so. When nothing is left the finalizer is taken away through `/finalize`.
+Source: the Kubernetes document "Namespaces", pkg/controller/namespace/deletion.
+"""
+
+from collections.abc import Sequence
+
+from podling.controlplane.controllers import batches
+from podling.controlplane.controllers.batches import FAILURES, Failure
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.housekeeping.namespace_conditions import (
+    Remaining,
+    plan_conditions,
+)
+from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.kube import kinds
+from podling.kube.control.informer import Informer
+from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta
+from podling.kube.objects.errors import Conflict, NotFound
+from podling.kube.objects.meta import Object
+
+FINALIZER = "kubernetes"
+RECHECK = 15.0
+"""Seconds until another look at what remains; informers report what goes."""
+AT_A_TIME = 50
+"""Concurrent deletions."""
+
+
+def deletion_order(served: Sequence[Kind]) -> list[Kind]:
+    """Pods before what they may need while they stop; Events last, since deletions make some."""
+    weight = {kinds.POD: -1, kinds.EVENT: 1, kinds.EVENTS_EVENT: 1}
+    namespaced = [kind for kind in served if kind.namespaced]
+    return sorted(namespaced, key=lambda kind: weight.get(kind, 0))
+
+
+class NamespaceController:
+    """Reconciles the names of namespaces."""
+
+    name = "namespace"
+
+    def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+        self._context = context
+        self._client = context.client
+        self._served = served
+        self._namespaces = context.informers.informer(kinds.NAMESPACE)
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), workers=workers
+        )
+        self._subscriptions = Subscriptions()
+
+    async def start(self) -> None:
+        await self._subscriptions.add(self._namespaces, self._reconciler.enqueue)
+        await self._served.observe(self._content_changed)
+        await self._reconciler.start()
+
+    async def stop(self) -> None:
+        self._subscriptions.end()
+        self._served.end(self._content_changed)
+        await self._reconciler.stop()
+
+    def _content_changed(self, kind: Kind, informer: Informer, key: str) -> None:
+        """Enqueue a terminating namespace when its last object is gone."""
+        if informer.resource_version(key):
+            return
+        namespace, _ = meta.split_key(key)
+        found = self._namespaces.get(namespace)
+        if found is not None and meta.is_deleting(found):
+            self._reconciler.enqueue(namespace)
+
+    async def _reconcile(self, key: str) -> Result:
+        namespace = self._namespaces.get(key)
+        if namespace is None or not meta.is_deleting(namespace):
+            return DONE
+        if FINALIZER not in (namespace["spec"].get("finalizers") or ()):
+            return DONE
+        await self._served.refresh()
+        remaining, failures = await self._delete_contents(key)
+        try:
+            if remaining or failures:
+                await self._report(namespace, remaining, failures)
+            else:
+                await self._finalize(namespace)
+        except NotFound:
+            return DONE
+        if failures:
+            raise failures[0]
+        return RequeueAfter(RECHECK) if remaining else DONE
+
+    async def _delete_contents(
+        self, namespace: str
+    ) -> tuple[dict[Kind, list[Object]], list[Failure]]:
+        """Delete what there is; returns what has not gone, and what went wrong.
+
+        One kind that cannot be deleted keeps no other from it, but all wait for pods to end.
+        """
+        remaining: dict[Kind, list[Object]] = {}
+        failures: list[Failure] = []
+        for kind in deletion_order(self._served.kinds):
+            try:
+                if left := await self._delete_kind(kind, namespace):
+                    remaining[kind] = left
+            except FAILURES as error:
+                failures.append(error)
+            if kind == kinds.POD and (remaining or failures):
+                break
+        return remaining, failures
+
+    async def _delete_kind(self, kind: Kind, namespace: str) -> list[Object]:
+        found = (await self._client.list(kind, namespace)).items
+        fresh = [obj for obj in found if not meta.is_deleting(obj)]
+        if not fresh:
+            return found
+
+        async def delete(obj: Object) -> None:
+            try:
+                await self._client.delete(
+                    kind,
+                    meta.name(obj),
+                    namespace,
+                    uid=meta.uid(obj),
+                    propagation_policy="Background",
+                )
+            except (NotFound, Conflict):
+                return
+
+        for start in range(0, len(fresh), AT_A_TIME):
+            failure = await batches.all_of(fresh[start : start + AT_A_TIME], delete, self.name)
+            if failure is not None:
+                raise failure
+        return (await self._client.list(kind, namespace)).items
+
+    async def _report(
+        self, namespace: Object, remaining: Remaining, failures: Sequence[Failure]
+    ) -> None:
+        status = namespace.get("status") or {}
+        now = self._context.clock()
+        listed = plan_conditions(namespace, remaining, map(str, failures), now)
+        if listed == status.get("conditions"):
+            return
+        told = {**status, "phase": "Terminating", "conditions": listed}
+        await self._client.update(kinds.NAMESPACE, {**namespace, "status": told}, "status")
+
+    async def _finalize(self, namespace: Object) -> None:
+        left = [one for one in namespace["spec"]["finalizers"] if one != FINALIZER]
+        finalized = {**namespace, "spec": {**namespace["spec"], "finalizers": left}}
+        await self._client.update(kinds.NAMESPACE, finalized, "finalize")

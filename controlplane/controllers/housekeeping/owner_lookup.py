@@ -1,0 +1,118 @@
+"""What becomes of an owner reference: is the owner there, is it going, was it ever?
+
+An owner lies in the namespace of what it owns, or in none:
+
+    pod web/p           names  replica set web/r     looked up in web
+    pod web/p           names  node n                looked up in no namespace
+    config map web/c    names  config map db/d       looked up in web, so it is absent
+    namespace web       names  config map db/d       cannot be looked up: never collected for it
+
+The cache suffices to say that an owner is there and staying. Every other state may have the
+dependent deleted, and is confirmed by a live GET.
+Source: pkg/controller/garbagecollector, `isDangling`.
+"""
+
+from collections.abc import Hashable
+from enum import Enum
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.housekeeping.owner_graph import FOREGROUND, Node, OwnerGraph
+from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.kube.control.event_recorder import WARNING
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta
+from podling.kube.objects.errors import NotFound
+from podling.kube.objects.meta import Object
+
+REMEMBERED = 1000
+"""Absent owners, and invalid references that were reported."""
+
+
+class Owner(Enum):
+    """The state of an owner that a reference names."""
+
+    SOLID = "there, and staying"
+    ABSENT = "not there"
+    WAITING = "deleting its dependents before itself"
+    UNRESOLVED = "nowhere to be looked up, so never known to be gone"
+
+
+class OwnerLookup:
+    """Resolves the references of objects to the states of their owners."""
+
+    def __init__(self, context: ControllerContext, graph: OwnerGraph, served: ServedKinds) -> None:
+        self._client = context.client
+        self._recorder = context.recorder
+        self._graph = graph
+        self._served = served
+        #: By where they were looked up, since a uid that is absent here may live elsewhere. None
+        #: ever comes back: uids are not used again.
+        self._absent = _Recent()
+        self._reported = _Recent()
+
+    async def state(self, reference: Object, dependent: Object) -> Owner:
+        """Raises ApiError or TransportError if it cannot be found out now."""
+        kind = self._served.find(reference.get("apiVersion", ""), reference.get("kind", ""))
+        if kind is None:
+            return Owner.UNRESOLVED
+        namespace, uid = meta.namespace(dependent), reference.get("uid", "")
+        known = self._graph.get(uid)
+        if kind.namespaced and (not namespace or _is_elsewhere(known, namespace)):
+            self._report(reference, dependent)
+        if kind.namespaced and not namespace:
+            return Owner.UNRESOLVED
+        key = meta.join_key(namespace if kind.namespaced else "", reference.get("name", ""))
+        if known is not None and (known.kind, known.key) == (kind, key):
+            if not known.is_deleting_dependents:
+                return Owner.SOLID
+        elif (kind, key, uid) in self._absent:
+            return Owner.ABSENT
+        return await self._ask(kind, key, uid)
+
+    async def _ask(self, kind: Kind, key: str, uid: str) -> Owner:
+        namespace, name = meta.split_key(key)
+        try:
+            owner = await self._client.get(kind, name, namespace)
+        except NotFound:
+            owner = {}
+        if meta.uid(owner) != uid:
+            self._absent.add((kind, key, uid))
+            return Owner.ABSENT
+        waits = meta.is_deleting(owner) and FOREGROUND in meta.finalizers(owner)
+        return Owner.WAITING if waits else Owner.SOLID
+
+    def _report(self, reference: Object, dependent: Object) -> None:
+        """Record an Event for an owner in another namespace, once for each reference."""
+        uid, namespace = reference.get("uid", ""), meta.namespace(dependent)
+        if not self._reported.add((meta.uid(dependent), uid)):
+            return
+        owner = (
+            f"[{reference.get('apiVersion')}/{reference.get('kind')}, namespace: {namespace}, "
+            f"name: {reference.get('name')}, uid: {uid}]"
+        )
+        text = f'ownerRef {owner} does not exist in namespace "{namespace}"'
+        self._recorder.event(dependent, WARNING, "OwnerRefInvalidNamespace", text)
+
+
+def _is_elsewhere(owner: Node | None, namespace: str) -> bool:
+    """Whether the owner is known to lie in another namespace."""
+    return owner is not None and meta.split_key(owner.key)[0] not in ("", namespace)
+
+
+class _Recent:
+    """A bounded set of the most recent entries."""
+
+    def __init__(self) -> None:
+        self._things: dict[Hashable, None] = {}
+
+    def __contains__(self, thing: Hashable) -> bool:
+        return thing in self._things
+
+    def add(self, thing: Hashable) -> bool:
+        """Whether it is news."""
+        if thing in self._things:
+            return False
+        self._things[thing] = None
+        if len(self._things) > REMEMBERED:
+            del self._things[next(iter(self._things))]
+        return True

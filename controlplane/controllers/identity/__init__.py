@@ -1,0 +1,1 @@
+"""Controllers of credentials and roles: certificates, token Secrets, cluster-info, aggregation."""

@@ -1,0 +1,87 @@
+"""Signs the certificates of CertificateSigningRequests."""
+
+import datetime
+from collections.abc import Sequence
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.x509.oid import ExtendedKeyUsageOID
+
+from podling.controlplane.controllers.identity import certificate_rules
+from podling.kube.objects.meta import Object
+
+BACKDATE = 300
+"""Seconds: a peer's clock may be a little behind."""
+LIFETIME = 365 * 24 * 3600
+"""Seconds that a certificate is good at most (--cluster-signing-duration)."""
+SHORTEST = 600
+
+_KEY_USAGES = {
+    "digital signature": "digital_signature", "signing": "digital_signature",
+    "content commitment": "content_commitment", "key encipherment": "key_encipherment",
+    "data encipherment": "data_encipherment", "key agreement": "key_agreement",
+    "cert sign": "key_cert_sign", "crl sign": "crl_sign",
+}  # fmt: skip
+_NONE = dict.fromkeys(
+    (*_KEY_USAGES.values(), "encipher_only", "decipher_only"),
+    False,
+)
+_PURPOSES = {
+    "any": ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE,
+    "client auth": ExtendedKeyUsageOID.CLIENT_AUTH,
+    "server auth": ExtendedKeyUsageOID.SERVER_AUTH,
+    "code signing": ExtendedKeyUsageOID.CODE_SIGNING,
+    "email protection": ExtendedKeyUsageOID.EMAIL_PROTECTION,
+    "s/mime": ExtendedKeyUsageOID.EMAIL_PROTECTION,
+    "timestamping": ExtendedKeyUsageOID.TIME_STAMPING,
+    "ocsp signing": ExtendedKeyUsageOID.OCSP_SIGNING,
+}
+
+
+class CertificateAuthority:
+    """The cluster's."""
+
+    def __init__(self, certificate: bytes, key: bytes) -> None:
+        """Both PEM."""
+        self._certificate = x509.load_pem_x509_certificate(certificate)
+        loaded = serialization.load_pem_private_key(key, password=None)
+        if not isinstance(loaded, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
+            raise ValueError("the key of the authority must be RSA or of an elliptic curve")
+        self._key = loaded
+
+    def sign(self, request: Object, parsed: x509.CertificateSigningRequest, now: float) -> bytes:
+        """The certificate as PEM: subject and names of `parsed`, usages and time of `request`."""
+        spec = request["spec"]
+        seconds = min(max(spec.get("expirationSeconds") or LIFETIME, SHORTEST), LIFETIME)
+        begin = datetime.datetime.fromtimestamp(now - BACKDATE, datetime.UTC)
+        end = datetime.datetime.fromtimestamp(now + seconds, datetime.UTC)
+        builder = (
+            x509.CertificateBuilder()
+            .subject_name(parsed.subject)
+            .issuer_name(self._certificate.subject)
+            .public_key(parsed.public_key())
+            .serial_number(x509.random_serial_number())
+            .not_valid_before(begin)
+            .not_valid_after(min(end, self._certificate.not_valid_after_utc))
+            .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+            .add_extension(
+                x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()),
+                critical=False,
+            )
+        )
+        for extension, critical in _usages(spec.get("usages") or ()):
+            builder = builder.add_extension(extension, critical=critical)
+        if names := certificate_rules.alternative_names(parsed):
+            builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
+        signed = builder.sign(self._key, hashes.SHA256())
+        return signed.public_bytes(serialization.Encoding.PEM)
+
+
+def _usages(usages: Sequence[str]) -> list[tuple[x509.ExtensionType, bool]]:
+    found: list[tuple[x509.ExtensionType, bool]] = []
+    if bits := {_KEY_USAGES[usage]: True for usage in usages if usage in _KEY_USAGES}:
+        found.append((x509.KeyUsage(**{**_NONE, **bits}), True))
+    if purposes := [_PURPOSES[usage] for usage in usages if usage in _PURPOSES]:
+        found.append((x509.ExtendedKeyUsage(dict.fromkeys(purposes)), False))
+    return found

@@ -1,0 +1,1 @@
+"""Nodes: pod networks, health, taints and eviction, instances of a cloud provider."""

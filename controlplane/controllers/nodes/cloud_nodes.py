@@ -1,0 +1,50 @@
+"""Cloud nodes: a Node whose instance is gone is deleted, and each says what its instance is.
+
+Source: cloud-controller-manager's node and node lifecycle controllers.
+"""
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.objects import conditions, meta
+from podling.kube.objects.errors import NotFound
+
+RECHECK = 5.0
+"""Seconds between two looks at a node that is not ready: its instance may have been deleted."""
+
+
+class CloudNodeController(Controller):
+    """Reconciles the names of Nodes."""
+
+    def __init__(self, context: ControllerContext, provider: CloudProvider) -> None:
+        super().__init__(context, kinds.NODE)
+        self.name = "cloud-node"
+        self._provider = provider
+
+    async def reconcile(self, key: str) -> Result:
+        node = self.owners.get(key)
+        if node is None or meta.is_deleting(node):
+            return DONE
+        provider_id = (node.get("spec") or {}).get("providerID")
+        if provider_id and not provider_id.startswith(f"{self._provider.name}://"):
+            return DONE  # of another provider, or hollow
+        if conditions.status_of(node, "Ready") != conditions.TRUE:
+            if key not in await self._provider.instances():
+                text = f"Deleting node {key} because it does not exist in the cloud provider"
+                self.context.recorder.event(node, NORMAL, "DeletingNode", text)
+                await self._delete(key, meta.uid(node))
+                return DONE
+            return RequeueAfter(RECHECK)
+        identity = f"{self._provider.name}://{key}"
+        if not provider_id:
+            await self.context.client.patch(kinds.NODE, key, {"spec": {"providerID": identity}})
+        return DONE
+
+    async def _delete(self, name: str, uid: str) -> None:
+        try:
+            await self.context.client.delete(kinds.NODE, name, uid=uid)
+        except NotFound:
+            return

@@ -1,0 +1,1 @@
+"""Controllers of what is behind Services: EndpointSlices, Endpoints, and their mirroring."""

@@ -1,0 +1,144 @@
+"""Endpoints: what EndpointSlices say, in the older form that many programs still read.
+
+One object for each Service with a selector, with at most a thousand addresses.
+Source: the page "Service", section "Endpoints (deprecated)"; pkg/controller/endpoint.
+"""
+
+from collections.abc import Iterable
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.services import endpoints
+from podling.controlplane.controllers.services.endpoints import HEADLESS, Ports
+from podling.controlplane.controllers.services.endpointslice import SERVICE_INDEX, by_service
+from podling.kube import kinds
+from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.objects import meta
+from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
+from podling.kube.objects.meta import Object
+
+MANAGED_BY, MANAGER = "endpoints.kubernetes.io/managed-by", "endpoint-controller"
+OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
+CAPACITY = 1000
+
+
+def plan_endpoints(service: Object, slices: Iterable[Object], found: Object | None) -> Object:
+    """The Endpoints as it should be; `found` as it is."""
+    subsets, truncated = _subsets(service, slices)
+    labels = {**meta.labels(service), MANAGED_BY: MANAGER}
+    labels.pop(HEADLESS, None)
+    if service["spec"].get("clusterIP") == "None":
+        labels[HEADLESS] = ""
+    metadata: Object = {"name": meta.name(service), "namespace": meta.namespace(service)}
+    base: Object = found or {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
+    annotations = {**meta.annotations(base), OVER_CAPACITY: "truncated"}
+    if not truncated:
+        del annotations[OVER_CAPACITY]
+    metadata = {**base["metadata"], "labels": labels, "annotations": annotations}
+    planned = {**base, "metadata": metadata, "subsets": subsets}
+    for holder, field in ((metadata, "annotations"), (planned, "subsets")):
+        if not holder[field]:
+            del holder[field]
+    return planned
+
+
+def _subsets(service: Object, slices: Iterable[Object]) -> tuple[list[Object], bool]:
+    """Addresses by their ports, as many as fit; and whether some did not."""
+    (family, *_) = endpoints.address_types(service)
+    groups: dict[Ports, list[Object]] = {}
+    for one in slices:
+        if one["addressType"] == family:
+            groups.setdefault(endpoints.ports_of(one), []).extend(one.get("endpoints") or ())
+    subsets, left, truncated = [], CAPACITY, False
+    for ports, group in sorted(groups.items()):
+        if not ports and service["spec"].get("ports"):
+            continue  # these pods have none of them
+        subset: Object = {}
+        for field, ready in (("addresses", True), ("notReadyAddresses", False)):
+            listed = sorted(
+                (_address(one) for one in group if _is_shown(one) and _is_ready(one) is ready),
+                key=lambda address: str(address["ip"]),
+            )
+            truncated = truncated or len(listed) > left
+            if listed := listed[:left]:
+                subset[field] = listed
+            left -= len(listed)
+        if subset:
+            subsets.append(subset | _ports(ports))
+    return subsets, truncated
+
+
+def _is_ready(endpoint: Object) -> bool:
+    return endpoint["conditions"].get("ready") is not False
+
+
+def _is_shown(endpoint: Object) -> bool:
+    """This form does not know pods that still serve while they go."""
+    return _is_ready(endpoint) or not endpoint["conditions"].get("terminating")
+
+
+def _address(endpoint: Object) -> Object:
+    kept = ("hostname", "nodeName", "targetRef")
+    named = {field: endpoint[field] for field in kept if endpoint.get(field)}
+    return {"ip": endpoint["addresses"][0], **named}
+
+
+def _ports(ports: Ports) -> Object:
+    listed = endpoints.port_objects(ports)
+    shown = [{name: value for name, value in port.items() if value} for port in listed]
+    return {"ports": shown} if shown else {}
+
+
+class EndpointsController:
+    """Reconciles the keys of Services."""
+
+    name = "endpoints"
+
+    def __init__(self, context: ControllerContext, workers: int) -> None:
+        self._client = context.client
+        self._services = context.informers.informer(kinds.SERVICE)
+        self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
+        self._endpoints = context.informers.informer(kinds.ENDPOINTS)
+        self._slices.add_index(SERVICE_INDEX, by_service)
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), workers=workers
+        )
+        self._subscriptions = Subscriptions()
+
+    async def start(self) -> None:
+        enqueue = self._reconciler.enqueue
+        await self._subscriptions.relate(self._slices, by_service, enqueue)
+        await self._subscriptions.add(self._services, enqueue)
+        await self._subscriptions.add(self._endpoints, enqueue)
+        await self._reconciler.start()
+
+    async def stop(self) -> None:
+        self._subscriptions.end()
+        await self._reconciler.stop()
+
+    async def _reconcile(self, key: str) -> Result:
+        service, found = self._services.get(key), self._endpoints.get(key)
+        if service is None:
+            if found is not None and meta.labels(found).get(MANAGED_BY) == MANAGER:
+                await self._delete(found)
+            return DONE
+        slices = self._slices.by_index(SERVICE_INDEX, key)
+        if not endpoints.is_managed(service) or not slices:
+            return DONE
+        planned = plan_endpoints(service, slices, found)
+        if found is None:
+            try:
+                await self._client.create(kinds.ENDPOINTS, planned)
+            except (AlreadyExists, Forbidden, NotFound):
+                return DONE  # heard of soon, or the namespace is on its way out
+        elif planned != found:
+            await self._client.update(kinds.ENDPOINTS, planned)
+        return DONE
+
+    async def _delete(self, found: Object) -> None:
+        try:
+            await self._client.delete(
+                kinds.ENDPOINTS, meta.name(found), meta.namespace(found), uid=meta.uid(found)
+            )
+        except NotFound:
+            return

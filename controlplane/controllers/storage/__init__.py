@@ -1,0 +1,1 @@
+"""Controllers of volumes and their claims: binding, provisioning, reclaiming, protection."""

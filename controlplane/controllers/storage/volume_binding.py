@@ -1,0 +1,144 @@
+"""Binds PersistentVolumeClaims to PersistentVolumes.
+
+The volume is written first: whoever dies in between leaves a volume that names its claim, and the
+next look at the claim finishes the binding. `volume_claims` decides, `volume_reclaim` looks after
+volumes, and an annotation tells a provisioner that it has to make one.
+"""
+
+from typing import Any
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.storage import volume_claims
+from podling.controlplane.controllers.storage.volume_claims import (
+    Bind,
+    Provision,
+    Stay,
+    TakeDefaultClass,
+)
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, Result
+from podling.kube.objects import meta, volumes
+from podling.kube.objects.meta import Object
+
+UNBOUND_INDEX = "controllers/unbound-claims"
+WAITING = (
+    "Waiting for a volume to be created either by the external provisioner '{}' or manually by the "
+    "system administrator. If volume creation is delayed, please verify that the provisioner is "
+    "running and correctly registered."
+)
+
+
+def by_class(claim: Object) -> list[str]:
+    """The index UNBOUND_INDEX: claims that have no volume, by their class."""
+    return [] if volumes.is_bound(claim) else [volumes.class_of(claim)]
+
+
+class ClaimBindingController(Controller):
+    """Reconciles the keys of PersistentVolumeClaims."""
+
+    def __init__(self, context: ControllerContext, workers: int) -> None:
+        super().__init__(context, kinds.PERSISTENT_VOLUME_CLAIM, workers=workers)
+        self.owners.add_index(UNBOUND_INDEX, by_class)
+        self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
+        self._volumes.add_index(volumes.INDEX, volumes.by_claim_or_class)
+        self._classes = context.informers.informer(kinds.STORAGE_CLASS)
+        self.also(self._volumes, self._claimants)
+        self.also(self._classes, self._members)
+
+    def _claimants(self, volume: Object) -> list[str]:
+        """The claims that have the volume, and those that may take a free one."""
+        if reference := volume["spec"].get("claimRef"):
+            return [volumes.claim_key(reference)]
+        return self.owners.keys_by_index(UNBOUND_INDEX, volumes.class_of(volume))
+
+    def _members(self, storage_class: Object) -> list[str]:
+        """Claims that wait for the class, and those that wait for a default one."""
+        names = (meta.name(storage_class), "")
+        return [key for name in names for key in self.owners.keys_by_index(UNBOUND_INDEX, name)]
+
+    async def reconcile(self, key: str) -> Result:
+        claim = self.owners.get(key)
+        if claim is None:
+            return DONE
+        match volume_claims.plan(claim, self._candidates(claim), self._classes_by_name()):
+            case Bind(volume):
+                await self._bind(volume, claim)
+            case TakeDefaultClass(name):
+                spec = {**claim["spec"], "storageClassName": name}
+                await self.context.client.update(self.kind, {**claim, "spec": spec})
+            case Provision(provisioner):
+                await self._request_volume(claim, provisioner)
+            case Stay() as stay:
+                await self._stay(claim, stay)
+        return DONE
+
+    def _candidates(self, claim: Object) -> list[Object]:
+        """The volume that the claim names, those that name it, and the free ones of its class."""
+        named = self._volumes.get(claim["spec"].get("volumeName") or "")
+        found = [named] if named is not None else []
+        found += self._volumes.by_index(volumes.INDEX, meta.key(claim))
+        if not claim["spec"].get("volumeName"):
+            found += self._volumes.by_index(volumes.INDEX, volumes.class_of(claim))
+        return found
+
+    def _classes_by_name(self) -> dict[str, Object]:
+        return {meta.name(each): each for each in self._classes.objects()}
+
+    async def _bind(self, volume: Object, claim: Object) -> None:
+        """Write both halves and both phases; what is so already is not written."""
+        client = self.context.client
+        bound = volumes.bound_to(volume, claim)
+        if bound is not volume:
+            bound = await client.update(kinds.PERSISTENT_VOLUME, bound)
+        if (bound.get("status") or {}).get("phase") != "Bound":
+            status = {"phase": "Bound"}
+            await client.update(kinds.PERSISTENT_VOLUME, {**bound, "status": status}, "status")
+        annotations = dict(meta.annotations(claim))
+        spec = claim["spec"]
+        if spec.get("volumeName") != meta.name(volume):
+            spec = {**spec, "volumeName": meta.name(volume)}
+            annotations[volumes.BOUND_BY_CONTROLLER] = "yes"
+        annotations[volumes.BIND_COMPLETED] = "yes"
+        if spec is not claim["spec"] or annotations != meta.annotations(claim):
+            metadata = {**meta.metadata(claim), "annotations": annotations}
+            claim = await client.update(self.kind, {**claim, "metadata": metadata, "spec": spec})
+        await self._write_status(claim, _bound_status(claim, volume))
+
+    async def _request_volume(self, claim: Object, provisioner: str) -> None:
+        annotations = meta.annotations(claim)
+        if annotations.get(volumes.STORAGE_PROVISIONER) != provisioner:
+            annotations = {
+                **annotations,
+                volumes.STORAGE_PROVISIONER: provisioner,
+                "volume.beta.kubernetes.io/storage-provisioner": provisioner,
+            }
+            metadata = {**meta.metadata(claim), "annotations": annotations}
+            await self.context.client.update(self.kind, {**claim, "metadata": metadata})
+        text = WAITING.format(provisioner)
+        self.context.recorder.event(claim, NORMAL, "ExternalProvisioning", text)
+
+    async def _stay(self, claim: Object, stay: Stay) -> None:
+        is_news = (claim.get("status") or {}).get("phase") != stay.phase
+        gone = ("accessModes", "capacity", "currentVolumeAttributesClassName")
+        kept = {k: v for k, v in (claim.get("status") or {}).items() if k not in gone}
+        await self._write_status(claim, {**kept, "phase": stay.phase})
+        if stay.reason and (is_news or stay.phase == volume_claims.PENDING):
+            kind = WARNING if stay.warning else NORMAL
+            self.context.recorder.event(claim, kind, stay.reason, stay.message)
+
+    async def _write_status(self, claim: Object, status: Object) -> None:
+        if status != claim.get("status"):
+            await self.context.client.update(self.kind, {**claim, "status": status}, "status")
+
+
+def _bound_status(claim: Object, volume: Object) -> Object:
+    """The capacity is taken over once: from then on it is for whoever resizes the volume."""
+    status = claim.get("status") or {}
+    taken: dict[str, Any] = {"accessModes": volume["spec"]["accessModes"], "phase": "Bound"}
+    if status.get("phase") != "Bound":
+        taken["capacity"] = volume["spec"]["capacity"]
+        if name := volume["spec"].get("volumeAttributesClassName"):
+            taken["currentVolumeAttributesClassName"] = name
+    return {**status, **taken}

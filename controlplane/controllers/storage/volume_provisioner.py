@@ -1,0 +1,184 @@
+"""Makes and removes the volumes of Podling's own drivers.
+
+It does what the external provisioner of any CSI driver does, by the same annotations, so a second
+driver with a provisioner of its own can stand beside it. A volume goes in steps that survive a
+crash: the PersistentVolume is being deleted, its folder is removed, the finalizer is taken off.
+"""
+
+from typing import Final
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
+from podling.kube.objects import meta, own_volumes, volumes
+from podling.kube.objects.meta import Object
+
+FINALIZER: Final = "external-provisioner.volume.kubernetes.io/finalizer"
+RETRY: Final = 30.0
+"""Seconds until another attempt at a folder that could not be made or removed."""
+HOSTNAME: Final = "kubernetes.io/hostname"
+ACCESS_MODES: Final = {
+    own_volumes.LOCAL: {"ReadWriteOnce", "ReadWriteOncePod"},
+    own_volumes.SHARED: {"ReadWriteOnce", "ReadWriteOncePod", "ReadWriteMany", "ReadOnlyMany"},
+}
+
+
+def refusal(claim: Object, storage_class: Object) -> str:
+    """Why there can be no volume for the claim; empty if there can."""
+    driver, spec = storage_class["provisioner"], claim["spec"]
+    if spec.get("volumeMode") == "Block":
+        return f"{driver} makes file systems, no block devices"
+    if spec.get("dataSource") or spec.get("dataSourceRef"):
+        return f"{driver} makes empty volumes, none from a data source"
+    if storage_class.get("mountOptions"):
+        return f"{driver} knows no mount options"
+    modes = set(spec.get("accessModes") or ()) - ACCESS_MODES[driver]
+    if modes:
+        return f"{driver} has no {', '.join(sorted(modes))}; {own_volumes.SHARED} has"
+    return ""
+
+
+def new_volume(claim: Object, storage_class: Object, node: Object | None) -> Object:
+    """The PersistentVolume for a claim; `node`: where it lies, None if all nodes see it."""
+    name, driver = volume_name(claim), storage_class["provisioner"]
+    policy = storage_class.get("reclaimPolicy") or "Delete"
+    spec: Object = {
+        "accessModes": claim["spec"]["accessModes"],
+        "capacity": {"storage": claim["spec"]["resources"]["requests"]["storage"]},
+        "csi": own_volumes.source(driver, name, meta.name(node or {})),
+        "persistentVolumeReclaimPolicy": policy,
+        "storageClassName": meta.name(storage_class),
+        "volumeMode": "Filesystem",
+    }
+    if node is not None:
+        hostname = meta.labels(node).get(HOSTNAME, meta.name(node))
+        expression = {"key": HOSTNAME, "operator": "In", "values": [hostname]}
+        terms = [{"matchExpressions": [expression]}]
+        spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": terms}}
+    metadata = {
+        "name": name,
+        "annotations": {volumes.PROVISIONED_BY: driver},
+        "finalizers": [FINALIZER] if policy == "Delete" else [],
+    }
+    volume = {
+        "apiVersion": "v1",
+        "kind": kinds.PERSISTENT_VOLUME.kind,
+        "metadata": metadata,
+        "spec": spec,
+    }
+    return volumes.bound_to(volume, claim)
+
+
+def volume_name(claim: Object) -> str:
+    return f"pvc-{meta.uid(claim)}"
+
+
+class VolumeProvisioner(Controller):
+    """Reconciles the keys of PersistentVolumeClaims."""
+
+    def __init__(self, context: ControllerContext, workers: int, folders: VolumeFolders) -> None:
+        claims = kinds.PERSISTENT_VOLUME_CLAIM
+        super().__init__(context, claims, workers=workers, name="volume-provisioner")
+        self._folders = folders
+        self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
+        self._classes = context.informers.informer(kinds.STORAGE_CLASS)
+        self._nodes = context.informers.informer(kinds.NODE)
+
+    async def reconcile(self, key: str) -> Result:
+        claim = self.owners.get(key)
+        if claim is None or claim["spec"].get("volumeName") or meta.is_deleting(claim):
+            return DONE
+        annotations = meta.annotations(claim)
+        storage_class = self._classes.get(volumes.class_of(claim)) or {}
+        driver = storage_class.get("provisioner")
+        if (
+            driver not in own_volumes.DRIVERS
+            or driver != annotations.get(volumes.STORAGE_PROVISIONER)
+            or self._volumes.get(volume_name(claim)) is not None
+        ):
+            return DONE
+        selected = annotations.get(volumes.SELECTED_NODE)
+        if volumes.waits_for_consumer(storage_class) and selected is None:
+            return DONE
+        if why := refusal(claim, storage_class):
+            self._failed(claim, why)
+            return DONE
+        node = None
+        if driver == own_volumes.LOCAL:
+            node = self._node(selected)
+            if node is None:
+                self._failed(claim, f"there is no node {selected or 'that takes pods'}")
+                await self._reschedule(claim)
+                return RequeueAfter(RETRY)
+        return await self._provision(claim, new_volume(claim, storage_class, node))
+
+    def _node(self, selected: str | None) -> Object | None:
+        """The node that the scheduler chose, else any that takes pods."""
+        if selected is not None:
+            return self._nodes.get(selected)
+        nodes = [one for one in self._nodes.objects() if not one["spec"].get("unschedulable")]
+        return self.context.rng.choice(nodes) if nodes else None
+
+    async def _reschedule(self, claim: Object) -> None:
+        """Let the scheduler choose another node."""
+        annotations = dict(meta.annotations(claim))
+        if annotations.pop(volumes.SELECTED_NODE, None) is not None:
+            metadata = {**meta.metadata(claim), "annotations": annotations}
+            await self.context.client.update(self.kind, {**claim, "metadata": metadata})
+
+    async def _provision(self, claim: Object, volume: Object) -> Result:
+        try:
+            self._folders.make(volume["spec"]["csi"])
+        except OSError as error:
+            self._failed(claim, str(error))
+            return RequeueAfter(RETRY)
+        await self.context.client.create(kinds.PERSISTENT_VOLUME, volume)
+        text = f"Successfully provisioned volume {meta.name(volume)}"
+        self.context.recorder.event(claim, NORMAL, "ProvisioningSucceeded", text)
+        return DONE
+
+    def _failed(self, claim: Object, why: str) -> None:
+        name = volumes.class_of(claim)
+        text = f'failed to provision volume with StorageClass "{name}": {why}'
+        self.context.recorder.event(claim, WARNING, "ProvisioningFailed", text)
+
+
+class VolumeDeleter(Controller):
+    """Reconciles the keys of PersistentVolumes."""
+
+    def __init__(self, context: ControllerContext, workers: int, folders: VolumeFolders) -> None:
+        volume = kinds.PERSISTENT_VOLUME
+        super().__init__(context, volume, workers=workers, name="volume-deleter")
+        self._folders = folders
+
+    async def reconcile(self, key: str) -> Result:
+        volume = self.owners.get(key)
+        if volume is None or FINALIZER not in meta.finalizers(volume):
+            return DONE
+        csi = volume["spec"].get("csi") or {}
+        if csi.get("driver") not in own_volumes.DRIVERS:
+            return DONE
+        if volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete":
+            await self._let_go(volume)  # an administrator wants to keep what is in it
+        elif (volume.get("status") or {}).get("phase") != "Released":
+            return DONE
+        elif not meta.is_deleting(volume):
+            await self.context.client.delete(
+                self.kind, key, uid=meta.uid(volume), resource_version=meta.resource_version(volume)
+            )
+        else:
+            try:
+                await self._folders.remove(csi)
+            except (OSError, ValueError) as error:
+                self.context.recorder.event(volume, WARNING, "VolumeFailedDelete", str(error))
+                return RequeueAfter(RETRY)
+            await self._let_go(volume)
+        return DONE
+
+    async def _let_go(self, volume: Object) -> None:
+        rest = [each for each in meta.finalizers(volume) if each != FINALIZER]
+        metadata = {**meta.metadata(volume), "finalizers": rest}
+        await self.context.client.update(self.kind, {**volume, "metadata": metadata})

@@ -1,0 +1,126 @@
+"""Which pods a DaemonSet has on which nodes; the pods of the examples are all available."""
+
+from typing import Any
+
+import pytest
+
+from podling.controlplane.controllers.apps import daemon_pods
+from podling.controlplane.controllers.apps.history import POD_HASH_LABEL
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import node_selection
+from tests.controlplane.controllers.objects import metadata, node, pod, template
+
+NOW = 10_000.0
+DRAIN = {"key": "drain", "effect": "NoExecute"}
+DEDICATED = {"key": "dedicated", "effect": "NoSchedule"}
+SICK = {"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"}
+
+
+def daemon_set(pod_spec: Object | None = None, **rolling: Any) -> Object:
+    made = template()
+    made["spec"] |= pod_spec or {}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "DaemonSet",
+        "metadata": metadata("agent", generation=2),
+        "spec": {
+            "selector": {"matchLabels": {"app": "web"}},
+            "template": made,
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": rolling},
+        },
+    }
+
+
+def daemon(name: str, on: str, revision: str = "new", **fields: Any) -> Object:
+    labels = {"app": "web", POD_HASH_LABEL: revision}
+    return pod(name, node=on, labels=labels, **fields)
+
+
+@pytest.mark.parametrize(
+    ("taints", "spec", "run", "stay"),
+    [
+        ([], {}, True, True),
+        ([SICK], {}, True, True),
+        ([DEDICATED], {}, False, True),
+        ([DEDICATED], {"tolerations": [{"operator": "Exists"}]}, True, True),
+        ([DRAIN], {}, False, False),
+        ([], {"nodeSelector": {"disk": "ssd"}}, False, False),
+        ([], {"nodeName": "node-2"}, False, False),
+    ],
+)
+def test_which_nodes_should_have_a_pod(
+    taints: list[Object], spec: Object, run: bool, stay: bool
+) -> None:
+    found = daemon_pods.wanted(daemon_set(spec), node("node-1", taints=taints))
+    assert (found.run, found.stay) == (run, stay)
+
+
+def test_each_node_gets_one_pod_and_keeps_the_oldest() -> None:
+    nodes = [node(f"node-{number}") for number in (1, 2, 3, 4)]
+    old, young = daemon("a", "node-2", created=1), daemon("b", "node-2", created=2)
+    failed, going = daemon("c", "node-3", phase="Failed"), daemon("d", "node-4", deleting=True)
+    lost = daemon(
+        "e", "", affinity=daemon_pods.new_pod(daemon_set(), "gone", "new", "e")["spec"]["affinity"]
+    )
+    pods = daemon_pods.by_node([young, old, failed, going, lost])
+    plan = daemon_pods.plan_pods(daemon_set(), nodes, pods)
+    assert plan.create == ["node-1"]
+    assert plan.delete == [young, failed, lost]
+    assert plan.ended == [failed]
+
+
+def test_a_new_pod_fits_its_own_node_only_and_keeps_the_wishes_of_the_template() -> None:
+    wish = {"key": "disk", "operator": "In", "values": ["ssd"]}
+    required = {"nodeSelectorTerms": [{"matchExpressions": [wish]}]}
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
+    made = daemon_pods.new_pod(daemon_set({"affinity": affinity}), "node-1", "new", "agent-x")
+    fits = node_selection(made["spec"]).matches
+    assert fits("node-1", {"disk": "ssd"})
+    assert not fits("node-2", {"disk": "ssd"})
+    assert not fits("node-1", {})
+    assert daemon_pods.target(made) == "node-1"
+    assert meta.labels(made)[POD_HASH_LABEL] == "new"
+
+
+@pytest.mark.parametrize(
+    ("rolling", "pods", "create", "delete"),
+    [
+        # One node at a time is without a pod.
+        ({}, [("a", "1", "old"), ("b", "2", "old"), ("c", "3", "old")], [], ["a"]),
+        ({}, [("b", "2", "old"), ("c", "3", "old")], [], []),
+        ({"maxUnavailable": "50%"}, [("a", "1", "old"), ("b", "2", "old")], [], ["a"]),
+        # With a surge the old pod goes when the new one is available.
+        (
+            {"maxSurge": 1, "maxUnavailable": 0},
+            [("a", "1", "old"), ("b", "2", "old")],
+            ["node-1"],
+            [],
+        ),
+        ({"maxSurge": 1, "maxUnavailable": 0}, [("a", "1", "old"), ("n", "1", "new")], [], ["a"]),
+    ],
+)
+def test_an_update_goes_node_by_node(
+    rolling: Object, pods: list[tuple[str, str, str]], create: list[str], delete: list[str]
+) -> None:
+    nodes = [node(f"node-{number}") for number in (1, 2, 3)]
+    found = daemon_pods.by_node(daemon(name, f"node-{on}", of) for name, on, of in pods)
+    plan = daemon_pods.plan_update(daemon_set(**rolling), nodes, found, "new", NOW)
+    assert (plan.create, [meta.name(one) for one in plan.delete]) == (create, delete)
+
+
+def test_the_status_counts_nodes() -> None:
+    nodes = [node("node-1"), node("node-2"), node("node-3"), node("node-4", taints=[DEDICATED])]
+    pods = daemon_pods.by_node(
+        [daemon("a", "node-1"), daemon("b", "node-2", "old", ready=False), daemon("c", "node-4")]
+    )
+    assert daemon_pods.plan_status(daemon_set(), nodes, pods, "new", NOW) == {
+        "desiredNumberScheduled": 3,
+        "currentNumberScheduled": 2,
+        "numberMisscheduled": 1,
+        "numberReady": 1,
+        "numberAvailable": 1,
+        "numberUnavailable": 2,
+        "updatedNumberScheduled": 1,
+        "observedGeneration": 2,
+    }

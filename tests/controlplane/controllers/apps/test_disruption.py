@@ -1,0 +1,114 @@
+"""How many pods a budget lets go, and evictions that ask it, against the real API server."""
+
+import asyncio
+from typing import Any
+
+import pytest
+
+from podling.controlplane.controllers.apps import disruption
+from podling.kube import kinds
+from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects.errors import TooManyRequests
+from podling.kube.objects.meta import Object
+from podling.simulate.memory_storage import MemoryStorage
+from tests.controlplane.controllers.objects import deployment, metadata, pod
+from tests.controlplane.controllers.world import World, running
+
+NOW = 10_000.0
+
+
+def budget(status: Object | None = None, **spec: Any) -> Object:
+    return {
+        "apiVersion": "policy/v1",
+        "kind": "PodDisruptionBudget",
+        "metadata": metadata("web", generation=1),
+        "spec": {"selector": {"matchLabels": {"app": "web"}}, **spec},
+        "status": status or {},
+    }
+
+
+@pytest.mark.parametrize(
+    ("spec", "expected", "desired", "allowed"),
+    [
+        ({"minAvailable": 2}, None, 2, 1),
+        ({"minAvailable": 4}, None, 4, 0),
+        ({"minAvailable": "50%"}, 5, 3, 0),
+        ({"maxUnavailable": 1}, 3, 2, 1),
+        ({"maxUnavailable": "34%"}, 3, 1, 2),
+        ({"maxUnavailable": 9}, 3, 0, 3),
+    ],
+)
+def test_what_a_budget_allows(
+    spec: Object, expected: int | None, desired: int, allowed: int
+) -> None:
+    pods = [pod(name) for name in "abc"]
+    status = disruption.plan_status(budget(**spec), pods, expected, NOW)
+    assert (status["desiredHealthy"], status["disruptionsAllowed"]) == (desired, allowed)
+    assert conditions.is_true(status["conditions"], "DisruptionAllowed") is (allowed > 0)
+
+
+def test_a_pod_that_is_about_to_go_is_not_counted_unless_it_stays() -> None:
+    marked = {"a": timestamps.format_time(NOW - 5), "b": timestamps.format_time(NOW - 500)}
+    old = {"disruptedPods": marked}
+    pods = [pod("a"), pod("b"), pod("c", deleting=True)]
+    status = disruption.plan_status(budget(old, minAvailable=1), pods, None, NOW)
+    assert status["currentHealthy"] == 1
+    assert status["disruptedPods"].keys() == {"a"}
+
+
+async def evict(world: World, name: str) -> None:
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+    await world.client.create_subresource(kinds.POD, name, "eviction", eviction, "default")
+
+
+async def test_evictions_wait_for_a_budget_however_many_come_at_once() -> None:
+    async with running() as world:
+        world.run_pods()
+        await world.make(kinds.DEPLOYMENT, deployment(3))
+        await world.until_counts("web", availableReplicas=3)
+        await world.make(kinds.POD_DISRUPTION_BUDGET, budget(maxUnavailable=1))
+
+        async def allows(count: int) -> bool:
+            found = await world.get(kinds.POD_DISRUPTION_BUDGET, "web")
+            return bool(found["status"]["disruptionsAllowed"] == count)
+
+        await world.until("one may go", lambda: allows(1))
+        names = [meta.name(one) for one in await world.list(kinds.POD)]
+        outcomes = await asyncio.gather(
+            *(evict(world, name) for name in names), return_exceptions=True
+        )
+        refused = [one for one in outcomes if isinstance(one, TooManyRequests)]
+        assert (len(refused), outcomes.count(None)) == (2, 1)
+        assert refused[0].causes[0]["reason"] == "DisruptionBudget"
+        await world.until("another may go", lambda: allows(1))
+
+
+async def test_a_stored_selector_that_cannot_be_read_is_reported() -> None:
+    """Such as one that an earlier version accepted."""
+    storage = MemoryStorage()
+    async with running(storage=storage) as world:
+        await world.make(kinds.POD_DISRUPTION_BUDGET, budget(minAvailable=1))
+        key = b"/registry/poddisruptionbudgets/default/web"
+
+        async def spoil() -> bool:
+            stored = (await storage.get(key)).kv
+            assert stored is not None
+            value = stored.value.replace(b'"app":"web"', b'"app":"no value"')
+            assert value != stored.value
+            written = await storage.put(key, value, expected_revision=stored.mod_revision)
+            return written.succeeded
+
+        await world.until("it is stored", spoil)
+
+        async def reported() -> bool:
+            found = await world.get(kinds.POD_DISRUPTION_BUDGET, "web")
+            condition = conditions.find(found["status"].get("conditions"), "DisruptionAllowed")
+            return bool(condition and condition["reason"] == "SyncFailed")
+
+        await world.until("its condition says so", reported)
+
+        async def said() -> bool:
+            events = await world.list(kinds.EVENT)
+            return any("Failed to get pods" in event["message"] for event in events)
+
+        await world.until("an Event says so", said)

@@ -1,0 +1,155 @@
+"""In which order a StatefulSet creates, deletes and updates pods, and who owns their claims."""
+
+from typing import Any
+
+import pytest
+
+from podling.controlplane.controllers.apps import history, stateful_claims, stateful_pods
+from podling.controlplane.controllers.apps.history import POD_HASH_LABEL
+from podling.controlplane.controllers.apps.stateful_pods import Templates
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from tests.controlplane.controllers.objects import metadata, owner_reference, pod, template
+
+NOW = 10_000.0
+
+
+def stateful_set(replicas: int = 3, rolling: Object | None = None, **spec: Any) -> Object:
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "StatefulSet",
+        "metadata": metadata("db", generation=1),
+        "spec": {
+            "replicas": replicas,
+            "serviceName": "db",
+            "selector": {"matchLabels": {"app": "web"}},
+            "template": template(),
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": rolling or {}},
+            "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": {}}],
+            **spec,
+        },
+    }
+
+
+def revision(name: str, owner: Object) -> Object:
+    data = history.template_patch(owner)
+    return {"metadata": metadata(name), "data": data, "revision": 1}
+
+
+def templates(owner: Object) -> Templates:
+    return Templates(revision("db-old", owner), revision("db-new", owner))
+
+
+def member(number: int, of: str = "db-new", **fields: Any) -> Object:
+    return pod(f"db-{number}", labels={"app": "web", POD_HASH_LABEL: of}, **fields)
+
+
+UNREADY = {"ready": False}
+GOING = {"deleting": True}
+
+
+@pytest.mark.parametrize(
+    ("owner", "pods", "create", "delete"),
+    [
+        # Up from the lowest, each when the one before it is available.
+        (stateful_set(), [], ["db-0"], []),
+        (stateful_set(), [member(0, **UNREADY)], [], []),
+        (stateful_set(), [member(0)], ["db-1"], []),
+        (stateful_set(), [member(0), member(2)], ["db-1"], []),
+        (stateful_set(), [member(0, phase="Failed"), member(1)], [], ["db-0"]),
+        (stateful_set(podManagementPolicy="Parallel"), [], ["db-0", "db-1", "db-2"], []),
+        (stateful_set(2, ordinals={"start": 5}), [member(5)], ["db-6"], []),
+        # Down from the highest.
+        (stateful_set(1), [member(0), member(1), member(2)], [], ["db-2"]),
+        (stateful_set(1), [member(0), member(1), member(2, **GOING)], [], []),
+        (stateful_set(1), [member(0), member(1, **UNREADY), member(2)], [], ["db-2"]),
+        (stateful_set(1), [member(0), member(1, **UNREADY), member(2, **UNREADY)], [], []),
+        (
+            stateful_set(1, podManagementPolicy="Parallel"),
+            [member(0), member(1), member(2)],
+            [],
+            ["db-2", "db-1"],
+        ),
+        # Updates, from the highest down to the partition.
+        (stateful_set(), [member(n, "db-old") for n in range(3)], [], ["db-2"]),
+        (stateful_set(), [member(0, "db-old"), member(1, "db-old"), member(2)], [], ["db-1"]),
+        (
+            stateful_set(rolling={"partition": 2}),
+            [member(0, "db-old"), member(1, "db-old"), member(2)],
+            [],
+            [],
+        ),
+        (
+            stateful_set(rolling={"maxUnavailable": 2}),
+            [member(n, "db-old") for n in range(3)],
+            [],
+            ["db-2", "db-1"],
+        ),
+        (
+            stateful_set(podManagementPolicy="Parallel"),
+            [member(0, "db-old", **UNREADY), member(1, "db-old"), member(2, "db-old")],
+            [],
+            ["db-0"],
+        ),
+        (
+            stateful_set(updateStrategy={"type": "OnDelete"}),
+            [member(n, "db-old") for n in range(3)],
+            [],
+            [],
+        ),
+    ],
+)
+def test_the_next_step(
+    owner: Object, pods: list[Object], create: list[str], delete: list[str]
+) -> None:
+    plan = stateful_pods.plan_pods(owner, templates(owner), pods, NOW)
+    assert [meta.name(one) for one in plan.create] == create
+    assert [meta.name(one) for one in plan.delete] == delete
+
+
+def test_a_pod_has_its_name_its_place_and_its_claims() -> None:
+    owner = stateful_set(rolling={"partition": 1})
+    kept, fresh = (stateful_pods.new_pod(owner, templates(owner), number) for number in (0, 1))
+    assert [stateful_pods.revision(one) for one in (kept, fresh)] == ["db-old", "db-new"]
+    assert (fresh["spec"]["hostname"], fresh["spec"]["subdomain"]) == ("db-1", "db")
+    assert meta.labels(fresh)[stateful_pods.INDEX_LABEL] == "1"
+    [claim] = stateful_claims.claims(owner, fresh)
+    [volume] = fresh["spec"]["volumes"]
+    assert volume["persistentVolumeClaim"]["claimName"] == meta.name(claim) == "data-db-1"
+
+
+@pytest.mark.parametrize(
+    ("deleted", "scaled", "number", "owned_by"),
+    [
+        ("Retain", "Retain", 0, None),
+        ("Delete", "Retain", 0, "StatefulSet"),
+        ("Delete", "Retain", 9, "StatefulSet"),
+        ("Delete", "Delete", 0, "StatefulSet"),
+        ("Delete", "Delete", 9, "Pod"),
+        ("Retain", "Delete", 0, None),
+        ("Retain", "Delete", 9, "Pod"),
+    ],
+)
+def test_a_claim_goes_with_what_its_retention_policy_says(
+    deleted: str, scaled: str, number: int, owned_by: str | None
+) -> None:
+    policy = {"whenDeleted": deleted, "whenScaled": scaled}
+    owner = stateful_set(persistentVolumeClaimRetentionPolicy=policy)
+    of = member(number)
+    [claim] = stateful_claims.claims(owner, of)
+    owners = stateful_claims.owner_references(owner, of, claim)
+    assert [one["kind"] for one in owners] == ([owned_by] if owned_by else [])
+    stranger = {**owner_reference(of), "uid": "another"}
+    claim["metadata"]["ownerReferences"] = [stranger]
+    assert stateful_claims.owner_references(owner, of, claim) == [stranger]
+
+
+def test_a_rollout_is_complete_when_all_pods_are_new_and_ready() -> None:
+    owner = stateful_set()
+    pods = [member(0), member(1), member(2)]
+    status = stateful_pods.plan_status(owner, templates(owner), pods, NOW)
+    assert status["currentRevision"] == "db-new"
+    assert status["currentReplicas"] == status["updatedReplicas"] == status["readyReplicas"] == 3
+    pods[0] = member(0, "db-old")
+    status = stateful_pods.plan_status(owner, templates(owner), pods, NOW)
+    assert (status["currentRevision"], status["currentReplicas"]) == ("db-old", 1)

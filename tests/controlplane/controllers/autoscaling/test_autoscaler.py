@@ -1,0 +1,257 @@
+"""HorizontalPodAutoscalers: what metrics ask for, what limits make of it, and the loop."""
+
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from typing import Any
+
+import orjson
+import pytest
+
+from podling.controlplane.apiserver.rest.logs import LogStream, NodeAddress
+from podling.controlplane.controllers.autoscaling.autoscaler_limits import History, limit
+from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
+    AutoscalerConfig,
+    AverageValue,
+    MetricError,
+    PodMetric,
+    Tolerances,
+    Utilization,
+    group,
+    replicas,
+)
+from podling.kube import kinds
+from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects.meta import Object
+from tests.controlplane.apiserver.api import FakeLog, FakeNodeLogs
+from tests.controlplane.controllers.world import CONFIG, World, running
+
+NOW = 10_000.0
+TOLERANCES = Tolerances(0.1, 0.1)
+
+
+def pod(name: str, phase: str = "Running", ready_for: float = 5000) -> Object:
+    ready = {
+        "type": "Ready",
+        "status": "True",
+        "lastTransitionTime": timestamps.format_time(NOW - ready_for),
+    }
+    status = {"phase": phase, "conditions": [ready]}
+    status["startTime"] = timestamps.format_time(NOW - ready_for)
+    return {"metadata": {"name": name}, "spec": {}, "status": status}
+
+
+def wanted(
+    used: Mapping[str, int], *pods: Object, percent: int = 50, current: int | None = None
+) -> int:
+    """Of pods that request one core each; `used` in thousandths of one."""
+    metrics = {name: PodMetric(value, NOW, 15) for name, value in used.items()}
+    requests = {meta.name(one): 1000 for one in pods}
+    groups = group(pods, metrics, "cpu", AutoscalerConfig(), NOW)
+    target = Utilization(percent, requests)
+    return replicas(groups, target, len(pods) if current is None else current, TOLERANCES)
+
+
+def test_replicas_follow_usage_outside_the_tolerance() -> None:
+    a, b = pod("a"), pod("b")
+    assert wanted({"a": 1000, "b": 1000}, a, b) == 4
+    assert wanted({"a": 540, "b": 540}, a, b) == 2
+    assert wanted({"a": 200, "b": 200}, a, b) == 1
+
+
+@pytest.mark.parametrize(
+    ("used", "other", "expected"),
+    [
+        # Taken to use nothing where others use much, and all they request where others use little.
+        ({"a": 900, "b": 900}, pod("c"), 4),
+        ({"a": 600, "b": 600}, pod("c"), 3),
+        ({"a": 100, "b": 100}, pod("c"), 3),
+        # What starts counts as using nothing, and never makes for more pods.
+        ({"a": 900, "b": 900}, pod("c", "Pending"), 4),
+        ({"a": 900, "b": 900, "c": 1000}, pod("c", ready_for=5), 4),
+        ({"a": 100, "b": 100}, pod("c", "Pending"), 1),
+        ({"a": 900, "b": 900}, pod("c", "Failed"), 4),
+    ],
+)
+def test_pods_that_say_nothing_count_cautiously(
+    used: dict[str, int], other: Object, expected: int
+) -> None:
+    assert wanted(used, pod("a"), pod("b"), other) == expected
+
+
+def test_an_average_value_is_a_target_too() -> None:
+    metrics = {name: PodMetric(300, NOW, 15) for name in "ab"}
+    groups = group([pod("a"), pod("b")], metrics, "memory", AutoscalerConfig(), NOW)
+    assert replicas(groups, AverageValue(100), 2, TOLERANCES) == 6
+
+
+def test_without_ready_pods_there_is_no_answer() -> None:
+    with pytest.raises(MetricError, match="pods might be unready"):
+        wanted({}, pod("a", "Pending"))
+
+
+def behaving(up: Object | None = None, down: Object | None = None, **spec: Any) -> Object:
+    """With the defaults that the API server fills in."""
+    everything = {"type": "Percent", "value": 100, "periodSeconds": 15}
+    rules = {"selectPolicy": "Max", "policies": [everything]}
+    behavior = {"scaleUp": {**rules, **(up or {})}, "scaleDown": {**rules, **(down or {})}}
+    return {"maxReplicas": 100, "behavior": behavior, **spec}
+
+
+def policy(type_: str, value: int, seconds: int = 60) -> Object:
+    return {"type": type_, "value": value, "periodSeconds": seconds}
+
+
+@pytest.mark.parametrize(
+    ("spec", "current", "desired", "expected", "reason"),
+    [
+        ({"maxReplicas": 9}, 3, 5, 5, "DesiredWithinRange"),
+        ({"maxReplicas": 9}, 3, 50, 6, "ScaleUpLimit"),
+        ({"maxReplicas": 9}, 6, 50, 9, "TooManyReplicas"),
+        ({"maxReplicas": 9, "minReplicas": 2}, 3, 1, 2, "TooFewReplicas"),
+        (behaving({"policies": [policy("Pods", 2)]}), 10, 20, 12, "ScaleUpLimit"),
+        (behaving({"policies": [policy("Percent", 15)]}), 10, 20, 12, "ScaleUpLimit"),
+        (
+            behaving({"policies": [policy("Pods", 1), policy("Percent", 50)]}),
+            10,
+            20,
+            15,
+            "ScaleUpLimit",
+        ),
+        (
+            behaving(
+                {"policies": [policy("Pods", 1), policy("Percent", 50)], "selectPolicy": "Min"}
+            ),
+            10,
+            20,
+            11,
+            "ScaleUpLimit",
+        ),
+        (behaving(down={"policies": [policy("Pods", 3)]}), 10, 1, 7, "ScaleDownLimit"),
+        (behaving(down={"policies": [policy("Percent", 25)]}), 10, 1, 7, "ScaleDownLimit"),
+        (behaving(down={"selectPolicy": "Disabled"}), 10, 1, 10, "ScaleDownLimit"),
+    ],
+)
+def test_limits(spec: Object, current: int, desired: int, expected: int, reason: str) -> None:
+    limited = limit(spec, History(), current, desired, NOW, 300)
+    assert (limited.replicas, limited.limit.reason) == (expected, reason)
+
+
+def test_policies_count_what_was_done_in_their_period() -> None:
+    spec, history = behaving({"policies": [policy("Pods", 4)]}), History()
+    history.scale(+3, NOW - 30)
+    assert limit(spec, history, 10, 20, NOW, 300).replicas == 11
+    assert limit(spec, history, 10, 20, NOW + 31, 300).replicas == 14
+
+
+@pytest.mark.parametrize("spec", [{"maxReplicas": 9}, behaving(maxReplicas=9)])
+def test_a_target_shrinks_when_it_was_not_needed_for_a_while(spec: Object) -> None:
+    history = History()
+    assert limit(spec, history, 5, 5, NOW, 300).replicas == 5
+    held = limit(spec, history, 5, 2, NOW + 100, 300)
+    assert (held.replicas, held.stable.reason) == (5, "ScaleDownStabilized")
+    assert limit(spec, history, 5, 2, NOW + 301, 300).replicas == 2
+
+
+def test_a_target_grows_only_after_its_window_if_it_has_one() -> None:
+    spec, history = behaving({"stabilizationWindowSeconds": 60}), History()
+    history.recommend(5, NOW)
+    held = limit(spec, history, 5, 8, NOW + 30, 300)
+    assert (held.replicas, held.stable.reason) == (5, "ScaleUpStabilized")
+    assert limit(spec, history, 5, 8, NOW + 61, 300).replicas == 8
+
+
+class Load(FakeNodeLogs):
+    """A node whose pods use `memory` bytes each."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.memory = 0
+        self.world: World | None = None
+
+    @asynccontextmanager
+    async def open(
+        self, address: NodeAddress, path: str, query: Mapping[str, str]
+    ) -> AsyncIterator[LogStream]:
+        assert self.world is not None
+        used = {
+            "cpu": {"time": timestamps.format_time(NOW), "usageNanoCores": 0},
+            "memory": {"workingSetBytes": self.memory},
+        }
+        pods = [
+            {"podRef": {"uid": meta.uid(each)}, "containers": [{"name": "main", **used}], **used}
+            for each in await self.world.list(kinds.POD)
+        ]
+        body = {"node": {"nodeName": "n", **used}, "pods": pods, "windowSeconds": 15}
+        yield FakeLog(200, [orjson.dumps(body)])
+
+
+def deployment() -> Object:
+    labels = {"app": "web"}
+    resources = {"requests": {"memory": "100Mi"}}
+    container = {"name": "main", "image": "a", "resources": resources}
+    template = {
+        "metadata": {"labels": labels},
+        "spec": {"nodeName": "n", "containers": [container]},
+    }
+    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+    return {"metadata": {"name": "web"}, "spec": spec}
+
+
+def autoscaler(name: str, *metrics: Object) -> Object:
+    target = {"type": "Utilization", "averageUtilization": 50}
+    memory = {"type": "Resource", "resource": {"name": "memory", "target": target}}
+    reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    spec = {"scaleTargetRef": reference, "maxReplicas": 3, "metrics": [*metrics, memory]}
+    return {"metadata": {"name": name}, "spec": spec}
+
+
+def node() -> Object:
+    status = {
+        "addresses": [{"type": "InternalIP", "address": "127.0.0.9"}],
+        "daemonEndpoints": {"kubeletEndpoint": {"Port": 10250}},
+    }
+    return {"metadata": {"name": "n"}, "status": status}
+
+
+FAST = replace(CONFIG, autoscaler=AutoscalerConfig(0.05, 0.2), node_monitor_grace_period=600.0)
+
+
+async def test_a_deployment_follows_its_load_up_and_down() -> None:
+    load = Load()
+    async with running(FAST, nodes=load) as world:
+        load.world = world
+        world.run_pods()
+        await world.make(kinds.NODE, node())
+        await world.make(kinds.DEPLOYMENT, deployment())
+        load.memory = 200 << 20
+        await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, autoscaler("web"))
+        await world.until_counts("web", readyReplicas=3)
+        load.memory = 1 << 20
+        await world.until_counts("web", readyReplicas=1)
+
+        async def reports() -> bool:
+            status = (await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web"))["status"]
+            return bool(status["currentReplicas"] == 1 == status["desiredReplicas"])
+
+        await world.until("the status says so", reports)
+        events = [each["message"] for each in await world.list(kinds.EVENT)]
+        reason = "memory resource utilization (percentage of request) above target"
+        assert f"New size: 3; reason: {reason}" in events
+
+
+async def test_what_cannot_be_had_is_said() -> None:
+    target = {"type": "AverageValue", "averageValue": "1"}
+    external = {"type": "External", "external": {"metric": {"name": "queue"}, "target": target}}
+    async with running(FAST) as world:
+        await world.make(kinds.DEPLOYMENT, deployment())
+        await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, autoscaler("web", external))
+
+        async def says() -> bool:
+            found = await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web")
+            active = conditions.of(found, "ScalingActive") or {}
+            return "no external metrics API (external.metrics.k8s.io) registered" in active.get(
+                "message", ""
+            )
+
+        await world.until("the condition says why", says)

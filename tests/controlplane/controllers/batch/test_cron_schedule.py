@@ -1,0 +1,87 @@
+"""When CronJobs start their Jobs; the clock says Thursday, 17 December 2026, 12:00:30 UTC."""
+
+from datetime import UTC, datetime
+from typing import Any
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from podling.controlplane.controllers.batch import cron_schedule
+from podling.controlplane.controllers.batch.cron_schedule import ScheduleError
+from podling.kube.objects import cron, timestamps
+from podling.kube.objects.meta import Object
+from tests.controlplane.controllers.objects import metadata
+
+NOW = datetime(2026, 12, 17, 12, 0, 30, tzinfo=UTC).timestamp()
+
+
+def cron_job(schedule: str, last: str = "2026-12-17T11:59:00Z", **spec: Any) -> Object:
+    return {
+        "metadata": metadata("tick", timestamps.parse_time(last)),
+        "spec": {"schedule": schedule, **spec},
+        "status": {"lastScheduleTime": last},
+    }
+
+
+@pytest.mark.parametrize(
+    ("of", "due", "upcoming"),
+    [
+        (cron_job("* * * * *"), "12:00", 30),
+        (cron_job("* * * * *", "2026-12-17T12:00:00Z"), None, 30),
+        (cron_job("*/5 * * * *", "2026-12-17T11:30:00Z"), "12:00", 270),
+        (cron_job("0 13 * * *", timeZone="Europe/Berlin"), "12:00", 24 * 3600 - 30),
+        (cron_job("@every 40s"), "12:00", 30),
+        (cron_job("0 0 30 2 *"), None, None),
+    ],
+)
+def test_what_is_due_and_what_comes_next(
+    of: Object, due: str | None, upcoming: float | None
+) -> None:
+    found = cron_schedule.starts(of, NOW)
+    assert (found.due and f"{found.due.astimezone(UTC):%H:%M}") == due
+    assert found.upcoming == upcoming
+
+
+def test_of_many_missed_starts_the_last_one_counts() -> None:
+    found = cron_schedule.starts(cron_job("* * * * *", "2020-01-01T00:00:00Z"), NOW)
+    assert found.missed_many
+    assert found.due == datetime(2026, 12, 17, 12, 0, tzinfo=UTC)
+
+
+def test_a_start_is_too_late_after_its_deadline() -> None:
+    assert not cron_schedule.starts(
+        cron_job("0 12 * * *", startingDeadlineSeconds=31), NOW
+    ).too_late
+    assert cron_schedule.starts(cron_job("0 12 * * *", startingDeadlineSeconds=29), NOW).due is None
+
+
+@pytest.mark.parametrize(
+    ("of", "reason"),
+    [
+        (cron_job("every day"), "UnparseableSchedule"),
+        (cron_job("* * * * *", timeZone="Mars/Olympus"), "UnknownTimeZone"),
+    ],
+)
+def test_what_cannot_be_read_is_told_once(of: Object, reason: str) -> None:
+    with pytest.raises(ScheduleError) as caught:
+        cron_schedule.starts(of, NOW)
+    assert caught.value.reason == reason
+
+
+@pytest.mark.parametrize(
+    ("schedule", "expected"),
+    [
+        ("30 2 * * *", "2027-03-29 02:30"),  # on the 28th clocks go from 2:00 to 3:00
+        ("0 0 29 2 *", "2028-02-29 00:00"),
+        ("0 9 1 * mon", "2027-03-29 09:00"),
+        ("0 9 * * 7-0", None),
+    ],
+)
+def test_the_next_start_of_the_calendar(schedule: str, expected: str | None) -> None:
+    after = datetime(2027, 3, 27, 12, 0, tzinfo=ZoneInfo("Europe/Berlin"))
+    if expected is None:
+        with pytest.raises(cron.CronError):
+            cron.parse(schedule)
+    else:
+        start = cron.parse(schedule).next(after)
+        assert f"{start:%Y-%m-%d %H:%M}" == expected

@@ -1,0 +1,210 @@
+"""What a Job creates, deletes and counts, and how it ends."""
+
+from typing import Any
+
+import pytest
+
+from podling.controlplane.controllers.batch import job_pods, job_policies
+from podling.controlplane.controllers.batch.job_pods import JobPlan
+from podling.controlplane.controllers.batch.job_tally import FINALIZER, INDEX, INDEX_FAILURES
+from podling.kube.objects import conditions, job_indexes, meta, timestamps
+from podling.kube.objects.meta import Object
+from tests.controlplane.controllers.objects import metadata, pod, template
+
+NOW = 10_000.0
+LONG_AGO = 1_000.0
+
+
+def job(status: Object | None = None, **spec: Any) -> Object:
+    started = {"startTime": timestamps.format_time(NOW - 100)}
+    return {
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": metadata("work", generation=1),
+        "spec": {"template": template(), "parallelism": 1, "completions": 1, "backoffLimit": 6}
+        | spec,
+        "status": started | (status or {}),
+    }
+
+
+def worker(
+    name: str, phase: str = "Running", index: int | None = None, code: int = 0, **fields: Any
+) -> Object:
+    made = pod(name, phase=phase, ready=phase == "Running", created=LONG_AGO, **fields)
+    made["metadata"]["uid"] = name
+    made["metadata"]["finalizers"] = [FINALIZER]
+    if index is not None:
+        made["metadata"]["annotations"] = {INDEX: str(index)}
+    if phase in ("Succeeded", "Failed"):
+        ended = {"exitCode": code, "finishedAt": timestamps.format_time(LONG_AGO)}
+        made["status"]["containerStatuses"] = [{"name": "main", "state": {"terminated": ended}}]
+    return made
+
+
+def counted(of: Object) -> Object:
+    """The same pod without the finalizer."""
+    return {**of, "metadata": {**of["metadata"], "finalizers": []}}
+
+
+def plan(of: Object, *pods: Object, behind: bool = False) -> JobPlan:
+    return job_pods.plan_job(of, pods, NOW, 10.0, behind)
+
+
+def end(of: JobPlan) -> set[tuple[str, str]]:
+    """Types and reasons of the conditions that are true."""
+    return {
+        (one["type"], one["reason"])
+        for one in of.status.get("conditions") or ()
+        if one["status"] == "True"
+    }
+
+
+INDEXED = {"completionMode": "Indexed", "completions": 3, "parallelism": 3}
+
+
+@pytest.mark.parametrize(
+    ("of", "pods", "create", "delete"),
+    [
+        (job(), [], 1, 0),
+        (job(), [worker("a")], 0, 0),
+        (job(parallelism=3, completions=5), [worker("a")], 2, 0),
+        (job({"succeeded": 4}, parallelism=3, completions=5), [], 1, 0),
+        (job(parallelism=1, completions=5), [worker("a"), worker("b")], 0, 1),
+        (job(parallelism=3, completions=None), [], 3, 0),
+        (job(parallelism=3, completions=None), [worker("a", "Succeeded"), worker("b")], 0, 0),
+        (job(suspend=True), [worker("a")], 0, 1),
+        (job(podReplacementPolicy="Failed"), [worker("a", deleting=True)], 0, 0),
+        (job(podReplacementPolicy="TerminatingOrFailed"), [worker("a", deleting=True)], 1, 0),
+        (job(**INDEXED), [worker("a", index=1), worker("b", "Succeeded", 0)], 1, 0),
+        (job(**INDEXED), [worker(n, index=1) for n in "ab"], 0, 1),
+    ],
+)
+def test_there_are_as_many_pods_as_there_should_be(
+    of: Object, pods: list[Object], create: int, delete: int
+) -> None:
+    found = plan(of, *pods)
+    assert (len(found.create), len(found.delete)) == (create, delete)
+    assert plan(of, *pods, behind=True).create == []
+
+
+def test_each_end_of_a_pod_is_counted_once_whatever_is_repeated() -> None:
+    done = worker("a", "Succeeded")
+    first = plan(job(), done)
+    assert first.status["uncountedTerminatedPods"] == {"succeeded": ["a"]}
+    assert first.release == [done]
+    assert end(first) == {("SuccessCriteriaMet", "CompletionsReached")}
+    again = plan(job(first.status), done)
+    assert (again.status, again.release) == (first.status, [done])
+    last = plan(job(first.status), counted(done))
+    assert last.status["succeeded"] == 1
+    assert last.status["uncountedTerminatedPods"] == {}
+    assert ("Complete", "CompletionsReached") in end(last)
+    assert last.status["completionTime"] == timestamps.format_time(NOW)
+
+
+@pytest.mark.parametrize(
+    ("of", "pods", "reason"),
+    [
+        (job({"failed": 6}), [worker("a", "Failed")], "BackoffLimitExceeded"),
+        (job({"failed": 5}), [worker("a", "Failed")], None),
+        (job(activeDeadlineSeconds=100), [worker("a")], "DeadlineExceeded"),
+        (job(activeDeadlineSeconds=101), [worker("a")], None),
+        (
+            job(backoffLimitPerIndex=0, **INDEXED),
+            [worker("a", "Failed", 0), worker("b", "Succeeded", 1), worker("c", "Succeeded", 2)],
+            "FailedIndexes",
+        ),
+        (
+            job(backoffLimitPerIndex=0, maxFailedIndexes=0, **INDEXED),
+            [worker("a", "Failed", 0), worker("b", index=1)],
+            "MaxFailedIndexesExceeded",
+        ),
+        (
+            job(
+                podFailurePolicy={
+                    "rules": [
+                        {"action": "FailJob", "onExitCodes": {"operator": "In", "values": [42]}}
+                    ]
+                }
+            ),
+            [worker("a", "Failed", code=42), worker("b")],
+            "PodFailurePolicy",
+        ),
+    ],
+)
+def test_how_a_job_fails(of: Object, pods: list[Object], reason: str | None) -> None:
+    found = plan(of, *pods)
+    assert end(found) == ({("FailureTarget", reason)} if reason else set())
+    if reason:
+        active = [one for one in pods if one["status"]["phase"] == "Running"]
+        assert found.delete == active
+        ended = [counted(one) for one in pods if one not in active]
+        last = plan({**of, "status": found.status}, *ended)
+        assert ("Failed", reason) in end(last)
+
+
+def test_a_failed_pod_is_replaced_later_each_time() -> None:
+    recent = worker("a", "Failed")
+    recent["status"]["containerStatuses"][0]["state"]["terminated"]["finishedAt"] = (
+        timestamps.format_time(NOW - 4)
+    )
+    found = plan(job(), recent)
+    assert (found.create, found.wait) == ([], 6.0)
+    assert plan(job(), recent, worker("b", "Failed")).wait == 16.0
+    assert plan(job(), worker("a", "Failed")).create == [None]
+
+
+def test_an_index_with_a_limit_of_its_own_remembers_its_failures() -> None:
+    of = job(backoffLimitPerIndex=1, **INDEXED)
+    failed = worker("a", "Failed", 0)
+    others = [worker("b", index=1), worker("c", index=2)]
+    found = plan(of, failed, *others)
+    assert found.create == [0]
+    assert found.release == [], "until there is another pod that knows"
+    failed["metadata"]["annotations"][INDEX_FAILURES] = "1"
+    found = plan(of, failed, *others)
+    assert (found.create, found.release) == ([], [failed])
+    assert found.status["failedIndexes"] == "0"
+
+
+def test_a_suspended_job_starts_anew() -> None:
+    suspended = plan(job(suspend=True)).status
+    assert conditions.is_true(suspended["conditions"], "Suspended")
+    assert "startTime" not in suspended
+    resumed = plan({**job(), "status": suspended}).status
+    assert not conditions.is_true(resumed["conditions"], "Suspended")
+    assert resumed["startTime"] == timestamps.format_time(NOW)
+
+
+@pytest.mark.parametrize(
+    ("rule", "why"),
+    [
+        ({"succeededIndexes": "0-1"}, ""),
+        ({"succeededIndexes": "0,2"}, "Matched rules at index 0"),
+        ({"succeededIndexes": "0-1", "succeededCount": 1}, "Matched rules at index 0"),
+        ({"succeededCount": 3}, ""),
+        ({"succeededCount": 2}, "Matched rules at index 0"),
+    ],
+)
+def test_which_successes_are_enough(rule: Object, why: str) -> None:
+    assert job_policies.success(job(successPolicy={"rules": [rule]}, **INDEXED), {0, 2}) == why
+
+
+def test_the_first_rule_that_matches_judges_a_failure() -> None:
+    disrupted = {"type": "DisruptionTarget", "status": "True"}
+    rules = [
+        {"action": "Ignore", "onPodConditions": [disrupted]},
+        {"action": "FailIndex", "onExitCodes": {"operator": "NotIn", "values": [1, 2]}},
+    ]
+    of = job(podFailurePolicy={"rules": rules})
+    failed = worker("a", "Failed", code=3)
+    assert job_policies.judge(of, failed).action == "FailIndex"
+    assert job_policies.judge(of, worker("a", "Failed", code=2)).action == "Count"
+    failed["status"]["conditions"].append(disrupted)
+    assert job_policies.judge(of, failed).action == "Ignore"
+    assert meta.name(failed) == "a"
+
+
+@pytest.mark.parametrize("text", ["", "0", "0,1", "0-2", "1,3-5,7,8"])
+def test_indexes_are_written_as_upstream_does(text: str) -> None:
+    assert job_indexes.text(job_indexes.indexes(text, 9)) == text

@@ -1,0 +1,94 @@
+"""Nodes come when pods fit nowhere, and go when they have nothing to do."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from podling.controlplane.controllers.nodes import node_autoscaler
+from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
+from podling.kube import kinds
+from podling.kube.objects import conditions, meta
+from podling.kube.objects.meta import Object
+from tests.controlplane.controllers.objects import node, pod
+from tests.controlplane.controllers.world import CONFIG, World, running
+
+
+def sized(name: str, cpu: str = "2", **labels: str) -> Object:
+    made = node(name)
+    made["metadata"]["labels"] = labels
+    made["status"]["allocatable"] = {"cpu": cpu, "memory": "4Gi", "pods": "110"}
+    return made
+
+
+def wanting(cpu: str, **spec: Any) -> Object:
+    container = {"name": "main", "image": "x", "resources": {"requests": {"cpu": cpu}}}
+    return pod("p", node="", containers=[container], **spec)
+
+
+@pytest.mark.parametrize(
+    ("wanted", "fits"),
+    [
+        (wanting("2"), True),
+        (wanting("2001m"), False),
+        (wanting("1", nodeSelector={"disk": "ssd"}), True),
+        (wanting("1", nodeSelector={"disk": "tape"}), False),
+        (wanting("1", nodeSelector={"kubernetes.io/hostname": "node-1"}), False),
+    ],
+)
+def test_another_node_helps_only_pods_that_fit_an_empty_one(wanted: Object, fits: bool) -> None:
+    like = sized("node-1", disk="ssd", **{"kubernetes.io/hostname": "node-1"})
+    assert node_autoscaler.would_fit(wanted, like) is fits
+
+
+class Rack:
+    """A provider whose instances register at once."""
+
+    name = "rack"
+
+    def __init__(self) -> None:
+        self.world: World | None = None
+        self.found = {"node-1": False}
+
+    async def instances(self) -> dict[str, bool]:
+        return dict(self.found)
+
+    async def create_instance(self) -> str:
+        assert self.world is not None
+        name = f"node-{len(self.found) + 1}"
+        self.found[name] = True
+        await register(self.world, name)
+        return name
+
+    async def delete_instance(self, name: str) -> None:
+        del self.found[name]
+
+
+async def register(world: World, name: str) -> None:
+    made = await world.make(kinds.NODE, sized(name))
+    await world.client.update(kinds.NODE, {**made, "status": sized(name)["status"]}, "status")
+
+
+async def test_a_node_comes_for_a_pod_and_goes_when_that_has_ended() -> None:
+    rack = Rack()
+    config = replace(CONFIG, node_autoscaler=NodeAutoscalerConfig(2, scale_down_unneeded_time=0.01))
+    async with running(config, rack) as world:
+        rack.world = world
+        await register(world, "node-1")
+        made = await world.make(kinds.POD, wanting("1"))
+        refused = conditions.set_condition((), "PodScheduled", "False", "Unschedulable")
+        await world.client.update(kinds.POD, {**made, "status": {"conditions": refused}}, "status")
+
+        async def nodes(*names: str) -> bool:
+            return {meta.name(one) for one in await world.list(kinds.NODE, "")} == {*names}
+
+        await world.until("another node", lambda: nodes("node-1", "node-2"))
+        await world.client.delete(kinds.POD, "p", "default", grace_period_seconds=0)
+        await world.until("the first node alone", lambda: nodes("node-1"))
+
+
+async def test_a_node_whose_instance_is_gone_is_deleted() -> None:
+    async with running(provider=Rack()) as world:
+        lost = node("node-9", ready="False")
+        await world.make(kinds.NODE, lost)
+        await world.until("node-9 is gone", lambda: world.gone(kinds.NODE, "node-9"))
