@@ -32,6 +32,8 @@ class Feature(enum.StrEnum):
     SECCOMP = enum.auto()
     SECURITY_MODULES = enum.auto()
     """AppArmor and SELinux."""
+    CPU_LIMITS = enum.auto()
+    MEMORY_LIMITS = enum.auto()
 
 
 MASKED_PATHS: Final = (

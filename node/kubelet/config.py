@@ -51,6 +51,8 @@ class KubeletConfig:
     hidden_directory: Path | None = None
     """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
     max_pods: int = 110
+    pod_pids_limit: int = 4096
+    """Processes and threads of one pod; -1, upstream's default: no limit."""
     version: str = "v1.37.0"
     """kubeletVersion, as `kubectl get nodes` shows it."""
     lease_duration: float = 40.0

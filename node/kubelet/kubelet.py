@@ -66,6 +66,7 @@ NOT_HIDDEN = (
     "pods of this node can read the cluster's folder, with its keys, and so be administrators, "
     "because the node may not make mount namespaces"
 )
+NO_CGROUPS = "this node cannot enforce all CPU, memory and process limits"
 NO_POD_CIDR = "no range of pod addresses yet (spec.podCIDR): no controller gave one"
 WATCHES = 4
 """Connections for watches of what pods mount; where there are more objects, they take turns."""
@@ -160,6 +161,7 @@ class Kubelet:
         conditions = await self._runtime.conditions()
         self._facts.capabilities = conditions.capabilities
         self._facts.runtime_handlers = conditions.handlers
+        self._facts.pod_pids_limit = self._config.pod_pids_limit
         self._facts.seccomp_directory = str(self._config.root_directory / "seccomp")
         await self._prober.start()
         await self._events.start()
@@ -190,7 +192,7 @@ class Kubelet:
         await self._services.wait_synced()
         await self._pods.start()
         self._is_ready()
-        self._tell_of_open_folder()
+        self._report_weak_isolation()
         self.ready.set()
         await self._follow_runtime()
 
@@ -215,12 +217,14 @@ class Kubelet:
         self._readiness = READY
         self._node.changed()
 
-    def _tell_of_open_folder(self) -> None:
-        """Podling's own runtime hides the cluster's folder from pods, or says why it cannot."""
+    def _report_weak_isolation(self) -> None:
+        """Podling's runtime hides the cluster's folder and uses cgroups, or says why it cannot."""
         node = self._own_node.get(self._config.node_name)
         if node is not None and not (self._facts.mounts_files or self._config.hollow):
             why = self._facts.capabilities.get("mount_namespace_reason", "")
             self._recorder.event(node, "Warning", "ClusterFolderNotHidden", f"{NOT_HIDDEN}: {why}")
+        if node is not None and (why := self._facts.capabilities.get("cgroup_reason")):
+            self._recorder.event(node, "Warning", "CgroupsUnavailable", f"{NO_CGROUPS}: {why}")
 
     async def _bring_network_up(self) -> None:
         backoff = Backoff(first=0.1, cap=5.0, rng=self._rng)

@@ -276,6 +276,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             annotations=config.annotations,
             log_path=str(Path(sandbox.config.log_directory) / config.log_path),
         )
+        status.resources.linux.CopyFrom(config.linux.resources)
         sandbox.containers[status.id] = MemoryContainer(status.id, config, status)
         self._tell(sandbox, status.id, cri.CONTAINER_CREATED_EVENT)
         return cri.CreateContainerResponse(container_id=status.id)
@@ -317,6 +318,19 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
                 del sandbox.containers[container.id]
                 self._tell(sandbox, container.id, cri.CONTAINER_DELETED_EVENT)
         return cri.RemoveContainerResponse()
+
+    async def UpdateContainerResources(
+        self, request: cri.UpdateContainerResourcesRequest, context: Context
+    ) -> cri.UpdateContainerResourcesResponse:
+        await self._called("UpdateContainerResources", context)
+        _, container = await self._find(request.container_id, context)
+        container.status.resources.linux.MergeFrom(request.linux)
+        return cri.UpdateContainerResourcesResponse()
+
+    async def UpdatePodSandboxResources(
+        self, request: cri.UpdatePodSandboxResourcesRequest, context: Context
+    ) -> cri.UpdatePodSandboxResourcesResponse:
+        return cri.UpdatePodSandboxResourcesResponse()
 
     async def ExecSync(
         self, request: cri.ExecSyncRequest, context: Context

@@ -6,7 +6,7 @@ The labels are those that crictl and every other CRI tool look for.
 import re
 from collections.abc import Mapping, Sequence
 
-from podling.kube.objects import meta, quantity
+from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import expansion, pod_dns, security_context
@@ -74,7 +74,6 @@ def container(
     )
     if signal := (spec.get("lifecycle") or {}).get("stopSignal"):
         config.stop_signal = cri.Signal.Value(signal.replace("+", "PLUS").replace("-", "MINUS"))
-    _resources(spec, config.linux.resources)
     security_context.apply_to_container(pod, spec, config.linux.security_context)
     return config
 
@@ -103,19 +102,6 @@ def _port(port: Object) -> cri.PortMapping:
         host_port=port.get("hostPort", 0),
         host_ip=port.get("hostIP", ""),
     )
-
-
-def _resources(spec: Object, resources: cri.LinuxContainerResources) -> None:
-    """CPU as shares (1024 a core) and quota in a period of 100 ms; memory in bytes."""
-    requests = spec.get("resources", {}).get("requests", {})
-    limits = spec.get("resources", {}).get("limits", {})
-    millis = quantity.parse(requests.get("cpu") or limits.get("cpu") or "0").milli_value()
-    resources.cpu_shares = max(2, millis * 1024 // 1000)
-    if "cpu" in limits:
-        resources.cpu_period = 100_000
-        resources.cpu_quota = max(1000, quantity.parse(limits["cpu"]).milli_value() * 100)
-    if "memory" in limits:
-        resources.memory_limit_in_bytes = quantity.parse(limits["memory"]).value()
 
 
 _DIGEST = re.compile(r"@[a-z0-9+._-]+:[0-9a-fA-F]+$")

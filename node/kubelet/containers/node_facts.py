@@ -19,6 +19,7 @@ class NodeFacts:
     """The node's addresses, the main one first."""
     dns: DnsDefaults = field(default_factory=lambda: DnsDefaults(()))
     allocatable: dict[str, str] = field(default_factory=dict)
+    pod_pids_limit: int = 0
     capabilities: Object = field(default_factory=dict)
     """What the runtime can do for a pod."""
     hollow: bool = False

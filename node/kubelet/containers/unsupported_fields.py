@@ -49,6 +49,10 @@ def _pod_wishes(pod: Object) -> Iterator[Row]:
         yield Feature.NAMESPACES, name, spec.get(name)
     for name in ("supplementalGroups", "fsGroup"):
         yield Feature.SUPPLEMENTAL_GROUPS, name, context.get(name)
+    for owner in (spec, *pod_spec.all_containers(pod)):
+        limits = (owner.get("resources") or {}).get("limits") or {}
+        yield Feature.CPU_LIMITS, "limits.cpu", limits.get("cpu")
+        yield Feature.MEMORY_LIMITS, "limits.memory", limits.get("memory")
     for sysctl in context.get("sysctls") or ():
         yield sysctl_feature(sysctl["name"]), f"sysctl {sysctl['name']}", True
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import container_config
+from podling.node.kubelet.containers import container_config, linux_resources
 from podling.node.kubelet.cri.runtime_cache import Snapshot
 from podling.node.kubelet.planning.runtime_status import Container, ContainerState, Sandbox
 from podling.node.kubelet.planning.usage import PodUsage, Usage
@@ -74,6 +74,7 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         message=status.message,
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),
         log_path=status.log_path,
+        resources=linux_resources.reported(status),
     )
 
 

@@ -3,6 +3,7 @@
 Nothing is decided here and nothing is tried again. Every failed call raises RuntimeCallError.
 """
 
+import contextlib
 import math
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -232,6 +233,17 @@ class RuntimeClient:
         request = cri.StopContainerRequest(container_id=container_id, timeout=math.ceil(grace))
         call = self._runtime.StopContainer(request, timeout=grace + STOP_MARGIN)
         await _checked("StopContainer", call)
+
+    async def update_container(self, container_id: str, linux: cri.LinuxContainerResources) -> None:
+        request = cri.UpdateContainerResourcesRequest(container_id=container_id, linux=linux)
+        call = self._runtime.UpdateContainerResources(request, timeout=self._timeout)
+        await _checked("UpdateContainerResources", call)
+
+    async def update_sandbox(self, sandbox_id: str, linux: cri.LinuxContainerResources) -> None:
+        """Best effort, as CRI defines it."""
+        request = cri.UpdatePodSandboxResourcesRequest(pod_sandbox_id=sandbox_id, resources=linux)
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            await self._runtime.UpdatePodSandboxResources(request, timeout=self._timeout)
 
     async def remove_container(self, container_id: str) -> None:
         request = cri.RemoveContainerRequest(container_id=container_id)

@@ -8,11 +8,11 @@ predicate.go), because people search for them; of several, the first is reported
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from podling.kube.objects import meta, quantity
+from podling.kube.objects import conditions, meta, quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import (
     NO_EXECUTE,
@@ -21,8 +21,11 @@ from podling.kube.objects.node_selection import (
     tolerates,
     tolerations,
 )
-from podling.node.kubelet.planning import pod_spec
+from podling.kube.objects.qos import qos_class
+from podling.node.kubelet.planning import pod_spec, static_pod
 
+PRESSURES: Final = ("MemoryPressure", "DiskPressure", "PIDPressure")
+CRITICAL_PRIORITY: Final = 2_000_000_000
 ANY_ADDRESS: Final = "0.0.0.0"
 
 #: Address, protocol and number of a port of the node.
@@ -37,20 +40,41 @@ class Rejection:
     message: str
 
 
-def check(pod: Object, node: Object, others: Sequence[Object]) -> Rejection | None:
+class Reservations:
+    """What the admitted pods hold of their node."""
+
+    def __init__(self) -> None:
+        self.total: Counter[str] = Counter()
+        self.requests: dict[str, Counter[str]] = {}
+        self.ports: dict[str, list[HostPort]] = {}
+        """By uid, as `requests`."""
+
+    def add(self, pod: Object) -> None:
+        """In place of what it held before."""
+        uid = meta.uid(pod)
+        self.remove(uid)
+        self.requests[uid], self.ports[uid] = _requests(pod), list(_host_ports(pod))
+        self.total.update(self.requests[uid])
+
+    def remove(self, uid: str) -> None:
+        self.total.subtract(self.requests.pop(uid, ()))
+        self.ports.pop(uid, None)
+
+
+def check(pod: Object, node: Object, others: Reservations) -> Rejection | None:
     """None if `pod` may run on `node` beside `others`, which were admitted before."""
     system = (pod["spec"].get("os") or {}).get("name") or "linux"
     if system != "linux":
         text = "Failed to admit pod as the OS field doesn't match node OS"
         return Rejection("PodOSNotSupported", text)
-    lacking = _lacking_resource(pod, node, others)
+    lacking = _under_pressure(pod, node) or _lacking_resource(pod, node, others.total)
     if lacking is not None:
         return lacking
     if not node_selection(pod["spec"]).matches(meta.name(node), meta.labels(node)):
         return _failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     if pod["spec"].get("nodeName") != meta.name(node):
         return _failed("NodeName", "node(s) didn't match the requested node name")
-    taken = [port for other in others for port in _host_ports(other)]
+    taken = [port for ports in others.ports.values() for port in ports]
     if any(_clash(wanted, port) for wanted in _host_ports(pod) for port in taken):
         return _failed("NodePorts", "node(s) didn't have free ports for the requested pod ports")
     accepted = tolerations(pod["spec"])
@@ -59,16 +83,39 @@ def check(pod: Object, node: Object, others: Sequence[Object]) -> Rejection | No
     return None
 
 
+def check_resize(pod: Object, node: Object, reserved: Reservations) -> Rejection | None:
+    """None if a pod that has a reservation may have what its spec requests now."""
+    others = reserved.total - reserved.requests[meta.uid(pod)]
+    if never := _lacking_resource(pod, node, Counter()):
+        text = never.message.replace("resource:", "capacity:").replace(" used: 0,", "")
+        return Rejection("Infeasible", text)
+    lacking = _lacking_resource(pod, node, others)
+    return None if lacking is None else Rejection("Deferred", lacking.message)
+
+
+def is_critical(pod: Object) -> bool:
+    """Whether node pressure must neither keep it out nor evict it."""
+    return static_pod.is_static(pod) or (pod["spec"].get("priority") or 0) >= CRITICAL_PRIORITY
+
+
+def _under_pressure(pod: Object, node: Object) -> Rejection | None:
+    found = [kind for kind in PRESSURES if conditions.status_of(node, kind) == conditions.TRUE]
+    if not found or is_critical(pod):
+        return None
+    if found == ["MemoryPressure"]:
+        taint = {"key": "node.kubernetes.io/memory-pressure", "effect": "NoSchedule"}
+        if qos_class(pod["spec"]) != "BestEffort" or tolerates(tolerations(pod["spec"]), taint):
+            return None
+    return Rejection("Evicted", f"The node had condition: [{' '.join(found)}]. ")
+
+
 def _failed(predicate: str, text: str) -> Rejection:
     return Rejection(predicate, f"Predicate {predicate} failed: {text}")
 
 
-def _lacking_resource(pod: Object, node: Object, others: Sequence[Object]) -> Rejection | None:
+def _lacking_resource(pod: Object, node: Object, used: Counter[str]) -> Rejection | None:
     allocatable = (node.get("status") or {}).get("allocatable") or {}
-    used: Counter[str] = Counter(pods=len(others))
-    for other in others:
-        used.update(_requests(other))
-    for name, amount in {"pods": 1, **_requests(pod)}.items():
+    for name, amount in _requests(pod).items():
         # What no node of its kind has, such as a device, is the scheduler's to judge.
         if name not in allocatable or not amount:
             continue
@@ -88,7 +135,8 @@ def _requests(pod: Object) -> Counter[str]:
         if pod_spec.is_sidecar(spec):
             sidecars += _requests_of(spec)
     running = sum((_requests_of(spec) for spec in pod_spec.containers(pod)), sidecars)
-    return (peak | running) + _amounts(pod["spec"].get("overhead"))
+    pod_level = _amounts((pod["spec"].get("resources") or {}).get("requests"))
+    return Counter(pods=1) + (peak | running | pod_level) + _amounts(pod["spec"].get("overhead"))
 
 
 def _requests_of(spec: Object) -> Counter[str]:

@@ -9,7 +9,7 @@ from typing import Any
 
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
-from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning import pod_spec, resize
 from podling.node.kubelet.planning.pod_plan import LOST_EXIT_CODE, PodPlan
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.runtime_status import Container
@@ -51,6 +51,7 @@ class _Maker:
             "imageID": current.image_ref,
             "containerID": self._id(current),
             "restartCount": current.attempt,
+            **resize.container_status(self._view.pod, spec, current),
             "state": state,
             "lastState": last,
             "started": current.running and health.started,

@@ -29,7 +29,7 @@ from dataclasses import dataclass, field
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import container_hash, pod_spec
+from podling.node.kubelet.planning import container_hash, pod_spec, resize
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.runtime_status import Container, Sandbox
 
@@ -111,6 +111,9 @@ def plan(view: PodView, now: float) -> PodPlan:
     if not _restarting_all(view, now, result) and _init(view, sandbox, now, result):
         _main(view, now, result)
     _ephemeral(view, now, result)
+    for old in filter(None, map(view.runtime.by_id, view.resize.restarted)):
+        if view.current(old.name) is None:
+            result.waiting.setdefault(old.name, Waiting("ContainerCreating"))
     return result
 
 
@@ -272,6 +275,9 @@ def _check_running(view: PodView, spec: Object, current: Container, result: PodP
         own = spec.get(f"{failed}Probe", {}).get("terminationGracePeriodSeconds")
         message = f"Container {current.name} failed {failed} probe, will be restarted"
         result.kill.append(_kill(current, grace if own is None else int(own), message))
+    elif resize.needs_restart(view.pod, spec, current):
+        message = f"Container {current.name} resize requires restart"
+        result.kill.append(_kill(current, grace, message))
     elif current.spec_hash and current.spec_hash != container_hash.spec_hash(spec):
         message = f"Container {current.name} definition changed, will be restarted"
         result.kill.append(_kill(current, grace, message))

@@ -16,7 +16,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
 from podling.node.isolation_levels import LEVELS, PROCESS
-from podling.node.kubelet.planning import container_states, pod_spec
+from podling.node.kubelet.planning import container_states, pod_spec, resize
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import PodPlan
 from podling.node.kubelet.planning.pod_view import PodView, StopReason
@@ -197,6 +197,10 @@ Verdict = tuple[bool, str, str]
 def _occasional_conditions(view: PodView) -> Iterator[tuple[str, Verdict]]:
     if view.eviction is not None and view.eviction.disruption:
         yield "DisruptionTarget", (True, "TerminationByKubelet", view.eviction.message)
+    if pending := view.resize.pending:
+        yield resize.PENDING, (True, pending.reason, pending.message)
+    if any(resize.outdated(view.pod, view.runtime)):
+        yield resize.IN_PROGRESS, (True, view.resize.error and "Error", view.resize.error)
     if view.restart_trigger is not None:
         killing = any(view.superseded(container) for container in view.runtime.running)
         started = True, "RestartAllContainersStarted", "container exited with restart policy rule"

@@ -9,6 +9,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import pod_spec, restart_policy, static_pod
 from podling.node.kubelet.planning.admission import Rejection
+from podling.node.kubelet.planning.resize import ResizeState
 from podling.node.kubelet.planning.restart_policy import RestartHistory
 from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
 
@@ -88,6 +89,7 @@ class PodView:
     rejection: Rejection | None = None
     """Why the node does not take the pod."""
     eviction: Eviction | None = None
+    resize: ResizeState = field(default_factory=ResizeState)
 
     @property
     def stop_reason(self) -> StopReason | None:
@@ -120,7 +122,9 @@ class PodView:
         return max(triggers, key=lambda each: each.finished_at, default=None)
 
     def superseded(self, container: Container) -> bool:
-        """Whether it is from before the last restart of all containers, and so counts no more."""
+        """Whether it counts no more: all containers were restarted since, or it for a resize."""
+        if container.id in self.resize.restarted and self.stop_reason is None:
+            return container.ended
         trigger = self.restart_trigger
         if trigger is None or container.created_at > trigger.finished_at:
             return False

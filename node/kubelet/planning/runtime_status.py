@@ -7,6 +7,8 @@ import enum
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from podling.node.kubelet.planning.resources import LinuxResources
+
 
 class ContainerState(enum.Enum):
     """CRI's states of a container."""
@@ -53,6 +55,8 @@ class Container:
     """Hash of what may change in a container's spec (see container_config.spec_hash)."""
     log_path: str = ""
     """Absolute path of its log."""
+    resources: LinuxResources | None = None
+    """None: the runtime does not report them."""
 
     @property
     def running(self) -> bool:

@@ -5,7 +5,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import admission
+from podling.node.kubelet.planning import admission, resize
 from podling.node.kubelet.planning.admission import Rejection
 
 
@@ -17,11 +17,12 @@ class Admissions:
         self._client = client
         self._node = node
         self._name = node_name
-        self._taken: dict[str, Object] = {}
+        self._reserved = admission.Reservations()
+        self._allocations: dict[str, resize.Allocation] = {}
 
     def keep(self, pod: Object) -> None:
         """The pod has been taken before: it runs here."""
-        self._taken[meta.uid(pod)] = pod
+        self._take(resize.with_allocation(pod, resize.recorded(pod)))
 
     async def admit(self, pod: Object) -> Rejection | None:
         """Take the pod, or say why not. Raises the client's errors."""
@@ -31,7 +32,7 @@ class Admissions:
             # The scheduler may know of labels, taints and resources that have not come here yet.
             rejection = self._check(pod, await self._client.get(kinds.NODE, self._name))
         if rejection is None:
-            self.keep(pod)
+            self._take(pod)
         return rejection
 
     async def runtime_handler(self, pod: Object) -> str:
@@ -39,9 +40,26 @@ class Admissions:
         name = pod["spec"].get("runtimeClassName")
         return (await self._client.get(kinds.RUNTIME_CLASS, name))["handler"] if name else ""
 
+    def allocation(self, pod: Object) -> resize.Allocation | None:
+        """The resources that its containers hold; None before admission and after release."""
+        return self._allocations.get(meta.uid(pod))
+
+    def resize(self, pod: Object) -> Rejection | None:
+        """Allocate what an admitted pod desires now, or say why not."""
+        node = self._node.get(self._name) or {}
+        rejection = admission.check_resize(pod, node, self._reserved)
+        if rejection is None:
+            self._take(pod)
+        return rejection
+
     def release(self, uid: str) -> None:
         """The pod needs nothing any more."""
-        self._taken.pop(uid, None)
+        self._allocations.pop(uid, None)
+        self._reserved.remove(uid)
+
+    def _take(self, pod: Object) -> None:
+        self._allocations[meta.uid(pod)] = resize.desired(pod)
+        self._reserved.add(pod)
 
     def _check(self, pod: Object, node: Object) -> Rejection | None:
-        return admission.check(pod, node, tuple(self._taken.values()))
+        return admission.check(pod, node, self._reserved)

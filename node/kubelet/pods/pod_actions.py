@@ -19,6 +19,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
     container_config,
     environment,
+    linux_resources,
     pod_dns,
     references,
     security_context,
@@ -258,7 +259,9 @@ class PodActions:
 
     def _sandbox_config(self, pod: Object, attempt: int) -> cri.PodSandboxConfig:
         logs = str(self._tools.logs.of(pod))
-        return container_config.sandbox(pod, attempt, logs, self._tools.facts.dns)
+        config = container_config.sandbox(pod, attempt, logs, self._tools.facts.dns)
+        config.linux.resources.CopyFrom(linux_resources.of_sandbox(pod, self._tools.facts))
+        return config
 
     def _mountable(self, pod: Object, handler: str = "") -> Object:
         """The pod without what it got unasked, where the node cannot give it."""
@@ -308,7 +311,9 @@ class PodActions:
                 mounts += self._tools.volumes.hosts_mount(pod, spec, hosts)
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
             raise self._failed(pod, spec, "CreateContainerConfigError", str(error)) from None
-        return container_config.container(pod, spec, attempt, variables, mounts)
+        config = container_config.container(pod, spec, attempt, variables, mounts)
+        linux_resources.add_to(config, pod, spec, self._tools.facts)
+        return config
 
     def _join_target(
         self, pod: Object, spec: Object, runtime: PodRuntime, config: cri.ContainerConfig

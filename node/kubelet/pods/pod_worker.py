@@ -40,6 +40,7 @@ from podling.node.kubelet.pods.pod_actions import (
     NodeTools,
     PodActions,
 )
+from podling.node.kubelet.pods.pod_resizer import PodResizer
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.pod_probes import PodProbes
 from podling.node.kubelet.probes.probe_state import ProbeKind
@@ -74,6 +75,7 @@ class PodWorker:
         self._tools = settings.tools
         self._actions = PodActions(settings.tools)
         self._ended = ended
+        self._resizer = PodResizer(settings.tools, self._wake_after, self._volumes_changed)
         self._history = RestartHistory(settings.crash_loop)
         self._failures = StartFailures(settings.crash_loop)
         self._mirror: Object | None = None
@@ -191,7 +193,8 @@ class PodWorker:
         running = [each for each in runtime.running if each.name != self._starting]
         self._probes.follow(self._pod, running, next(iter(addresses), ""))
         return PodView(
-            pod=self._pod,
+            pod=self._resizer.allocate(self._pod),
+            resize=self._resizer.state,
             runtime=runtime,
             history=self._history,
             health=self._probes.health,
@@ -224,6 +227,7 @@ class PodWorker:
             self.finished.set()
             self._objects.close()
             self._tools.admissions.release(self.uid)
+        resizing = not stopping and self._resizer.is_due(view)
         for kill in plan.kill:
             self._kill(view, kill)
         if self._bringing_up is not None or self._ending is not None:
@@ -235,6 +239,8 @@ class PodWorker:
             self._ending = self._spawn(self._clean_up(sandboxes), "clean-up")
         elif not stopping and self._has_work(plan):
             self._bringing_up = self._spawn(self._bring_up(view, plan), "bring-up")
+        elif resizing:
+            self._bringing_up = self._spawn(self._resize(view), "resize")
 
     def _has_work(self, plan: PodPlan) -> bool:
         if plan.finished:
@@ -305,6 +311,12 @@ class PodWorker:
             log.exception("pod %s: cannot work on it", self.key)
             self._not_understood(error)
             self._failed("", Waiting("ContainerCreating", repr(error)))
+        finally:
+            self._bringing_up = None
+
+    async def _resize(self, view: PodView) -> None:
+        try:
+            await self._resizer.apply(view)
         finally:
             self._bringing_up = None
 

@@ -19,6 +19,7 @@ from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
+from podling.node.kubelet.planning import resize
 
 log = logging.getLogger(__name__)
 
@@ -172,5 +173,7 @@ def patch_of(pod: Object, status: Object) -> Object:
 def _merged_conditions(old: list[Object], ours: list[Object]) -> list[Object]:
     """Other parties' conditions stay where they are, ours are replaced or added."""
     wanted = {entry["type"]: entry for entry in ours}
-    merged = [wanted.pop(entry["type"], entry) for entry in old]
+    # These are removed when they no longer hold.
+    over = {resize.PENDING, resize.IN_PROGRESS} - wanted.keys()
+    merged = [wanted.pop(entry["type"], entry) for entry in old if entry["type"] not in over]
     return merged + list(wanted.values())

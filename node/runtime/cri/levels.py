@@ -27,6 +27,8 @@ def _lacking(level: str, capabilities: Mapping[str, str]) -> list[Feature]:
         Feature.IPC_SYSCTLS: root and namespaces,
         Feature.NETWORK_NAMESPACE: level == CONTAINER and "network_namespace" in capabilities,
         Feature.USER_NAMESPACE: False,
+        Feature.CPU_LIMITS: "cpu" in capabilities.get("cgroup_controllers", ""),
+        Feature.MEMORY_LIMITS: "memory" in capabilities.get("cgroup_controllers", ""),
         Feature.SECCOMP: True,
         Feature.SECURITY_MODULES: False,
     }

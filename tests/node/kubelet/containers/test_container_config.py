@@ -62,15 +62,6 @@ def test_a_container_is_told_its_command_environment_and_log() -> None:
     assert list(config.mounts) == [mount]
 
 
-def test_resources_become_shares_quota_and_bytes() -> None:
-    resources = {"requests": {"cpu": "250m"}, "limits": {"cpu": "1500m", "memory": "64Mi"}}
-    spec = container_spec(resources=resources)
-    linux = container_config.container(pod(spec), spec, 0, {}, []).linux.resources
-    assert linux.cpu_shares == 256
-    assert (linux.cpu_quota, linux.cpu_period) == (150_000, 100_000)
-    assert linux.memory_limit_in_bytes == 64 * 1024 * 1024
-
-
 def test_the_pull_policy_is_defaulted_by_the_image_s_tag() -> None:
     cases = {
         "app": "Always",

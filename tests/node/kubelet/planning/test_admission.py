@@ -38,6 +38,13 @@ TAINTS = "Predicate TaintToleration failed: node(s) had taints that the pod didn
 OTHER_NODE = "Predicate NodeName failed: node(s) didn't match the requested node name"
 
 
+def reserved(others: list[Object]) -> admission.Reservations:
+    found = admission.Reservations()
+    for number, other in enumerate(others):
+        found.add({**other, "metadata": {"uid": str(number)}})
+    return found
+
+
 @pytest.mark.parametrize(
     ("wanted", "others", "reason", "message"),
     [
@@ -64,7 +71,7 @@ OTHER_NODE = "Predicate NodeName failed: node(s) didn't match the requested node
 def test_a_pod_that_does_not_fit_is_refused_in_the_words_of_the_upstream_kubelet(
     wanted: Object, others: list[Object], reason: str, message: str
 ) -> None:
-    assert admission.check(wanted, node(), others) == admission.Rejection(reason, message)
+    assert admission.check(wanted, node(), reserved(others)) == admission.Rejection(reason, message)
 
 
 @pytest.mark.parametrize(
@@ -82,7 +89,7 @@ def test_a_pod_that_does_not_fit_is_refused_in_the_words_of_the_upstream_kubelet
     ],
 )
 def test_a_pod_that_fits_is_taken(wanted: Object, others: list[Object]) -> None:
-    assert admission.check(wanted, node(), others) is None
+    assert admission.check(wanted, node(), reserved(others)) is None
 
 
 @pytest.mark.parametrize(
@@ -100,5 +107,5 @@ def test_only_taints_that_would_evict_the_pod_keep_it_out(
     effect: str, tolerations: list[dict[str, Any]], taken: bool
 ) -> None:
     tainted = node({"key": "gone", "value": "yes", "effect": effect})
-    found = admission.check(pod(tolerations=tolerations), tainted, [])
+    found = admission.check(pod(tolerations=tolerations), tainted, reserved([]))
     assert found == (None if taken else admission.Rejection("TaintToleration", TAINTS))

@@ -1,0 +1,80 @@
+"""What a container's requests and limits mean to the kernel. Pure.
+
+Source: "Resource Management for Pods and Containers"; the OOM scores are those of "Node-pressure
+Eviction", section "Node out of memory behavior".
+"""
+
+from dataclasses import dataclass, field
+
+from podling.kube.objects import pod_resources, quantity
+from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_resources import LIMITS, REQUESTS
+from podling.kube.objects.qos import qos_class
+from podling.kube.objects.quantity import Quantity
+
+CPU_PERIOD = 100_000
+"""Microseconds."""
+GUARANTEED_OOM_SCORE, BEST_EFFORT_OOM_SCORE = -997, 1000
+
+
+@dataclass(frozen=True, slots=True)
+class LinuxResources:
+    """The settings of a cgroup; a limit of 0 is none."""
+
+    cpu_shares: int
+    cpu_quota: int
+    """Microseconds in each CPU_PERIOD."""
+    memory_limit: int
+    memory_request: int = field(default=0, compare=False)
+    """No setting: of a container that runs, the one it was started with."""
+
+
+def amount(owner: Object, kind: str, resource: str) -> Quantity:
+    """One of the `requests` or `limits` of a container or a pod's spec; 0 if it has none."""
+    return quantity.parse(((owner.get("resources") or {}).get(kind) or {}).get(resource, "0"))
+
+
+def of_container(pod: Object, spec: Object) -> LinuxResources:
+    """A container without a limit of its own has its pod's."""
+    cpu, memory = (
+        amount(spec, LIMITS, name) or amount(pod["spec"], LIMITS, name)
+        for name in ("cpu", "memory")
+    )
+    return LinuxResources(
+        _shares(amount(spec, REQUESTS, "cpu") or amount(spec, LIMITS, "cpu")),
+        _quota(cpu),
+        memory.value(),
+        amount(spec, REQUESTS, "memory").value(),
+    )
+
+
+def of_pod(pod: Object) -> LinuxResources:
+    """The weight of all its containers, and pod-level limits; theirs need no second enforcement."""
+    spec = pod["spec"]
+    return LinuxResources(
+        _shares(pod_resources.of_pod(spec, REQUESTS).get("cpu") or quantity.parse("0")),
+        _quota(amount(spec, LIMITS, "cpu")),
+        amount(spec, LIMITS, "memory").value(),
+    )
+
+
+def oom_score_adj(pod: Object, spec: Object, node_memory: int) -> int:
+    """The higher, the sooner the kernel kills the container when the machine is out of memory."""
+    qos = qos_class(pod["spec"])
+    if qos == "Guaranteed" or pod["spec"].get("priorityClassName") == "system-node-critical":
+        return GUARANTEED_OOM_SCORE
+    if qos == "BestEffort":
+        return BEST_EFFORT_OOM_SCORE
+    request = amount(spec, REQUESTS, "memory").value()
+    if pod_resources.is_sidecar(spec):  # It must not die before the containers that it serves.
+        served = (amount(each, REQUESTS, "memory").value() for each in pod["spec"]["containers"])
+        request = max(request, min(served))
+    return min(max(3, 1000 - 1000 * request // max(1, node_memory)), 999)
+
+
+def _shares(cpu: Quantity) -> int:
+    return min(max(2, cpu.milli_value() * 1024 // 1000), 262144)
+
+
+def _quota(cpu: Quantity) -> int:
+    return max(1000, cpu.milli_value() * CPU_PERIOD // 1000) if cpu else 0

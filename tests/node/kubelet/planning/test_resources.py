@@ -1,0 +1,35 @@
+"""From requests and limits to the kernel's settings."""
+
+import pytest
+
+from podling.kube.objects.meta import Object
+from podling.node.kubelet.planning import resources
+from podling.node.kubelet.planning.resources import LinuxResources
+from tests.node.kubelet.builders import container_spec, pod
+
+GIB = 1024**3
+
+
+@pytest.mark.parametrize(
+    ("requests", "limits", "linux", "oom_score"),
+    [
+        ({}, {}, LinuxResources(2, 0, 0), 1000),
+        ({"cpu": "250m"}, {"cpu": "1500m"}, LinuxResources(256, 150_000, 0), 999),
+        ({"cpu": "1m", "memory": "1Gi"}, {"cpu": "2m"}, LinuxResources(2, 1000, 0), 750),
+        ({"memory": "4Gi"}, {}, LinuxResources(2, 0, 0), 3),
+        ({}, {"cpu": "1", "memory": "1Gi"}, LinuxResources(1024, 100_000, GIB), -997),
+    ],
+)
+def test_a_container(
+    requests: Object, limits: Object, linux: LinuxResources, oom_score: int
+) -> None:
+    spec = container_spec(resources={"requests": requests, "limits": limits})
+    assert resources.of_container(pod(spec), spec) == linux
+    assert resources.oom_score_adj(pod(spec), spec, 4 * GIB) == oom_score
+
+
+def test_a_pod_weighs_as_its_containers_and_lends_them_its_limits() -> None:
+    specs = [container_spec(name, resources={"requests": {"cpu": "1"}}) for name in "ab"]
+    whole = pod(*specs, resources={"limits": {"memory": "1Gi"}})
+    assert resources.of_pod(whole) == LinuxResources(2048, 0, GIB)
+    assert resources.of_container(whole, specs[0]) == LinuxResources(1024, 0, GIB)
