@@ -7,6 +7,7 @@
     probes          readiness, liveness and startup
     logs            the lines of CRI's log files
     pods            the drivers: one worker per pod looks, plans and acts
+    housekeeping    log rotation and image garbage collection
     registration    the Node object and its Lease
 
 `kubelet` wires all of it; `node_api` serves the API server's requests to the node. What may live

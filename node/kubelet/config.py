@@ -6,7 +6,10 @@ from pathlib import Path
 
 import grpc.aio
 
+from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
+from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from podling.node.kubelet.planning.restart_policy import DelayRange
+from podling.node.kubelet.pods.node_shutdown import ShutdownPolicy
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,3 +70,8 @@ class KubeletConfig:
     relist_interval: float = 300.0
     runtime_check_interval: float = 5.0
     """Between two questions to the runtime whether it still works."""
+    static_pod_path: Path | None = None
+    """A directory with manifests of static pods."""
+    log_rotation: LogPolicy = field(default_factory=LogPolicy)
+    image_gc: ImagePolicy = field(default_factory=ImagePolicy)
+    shutdown: ShutdownPolicy = field(default_factory=ShutdownPolicy)

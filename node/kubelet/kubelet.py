@@ -3,7 +3,8 @@
 Starting, in this order, each step when the one before is done: the runtime answers and is listed;
 the Node is registered and its lease renewed; the node has its pod CIDR and passes it to
 the runtime; the node API listens; the node is Ready and pods are worked on. `start` returns when
-the runtime is there: the rest waits for an API server, which may be started later.
+the runtime is there: the rest waits for an API server, which may be started later, even as one of
+this node's static pods: those run as soon as the node knows its address.
 
 Stopping lets go of everything: pods keep running and the Node stays registered. A kubelet that
 starts again finds its pods in the runtime and goes on with them.
@@ -35,15 +36,19 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeCli
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
 from podling.node.kubelet.cri.usage_meter import UsageMeter
 from podling.node.kubelet.hollow import HollowLogDirectory, HollowProber
+from podling.node.kubelet.housekeeping.image_gc import ImageCollector
+from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.container_logs import ContainerLogs
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.node_api import NodeApi, NodeApiConfig
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
-from podling.node.kubelet.pods.pod_actions import NodeTools
+from podling.node.kubelet.pods.node_shutdown import NodeShutdown
+from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.pods.pod_workers import PodWorkers
+from podling.node.kubelet.pods.static_pods import ManifestDirectory, MirrorPods
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.prober import Prober
 from podling.node.kubelet.registration import machine, node_object
@@ -68,6 +73,7 @@ NOT_HIDDEN = (
 )
 NO_CGROUPS = "this node cannot enforce all CPU, memory and process limits"
 NO_POD_CIDR = "no range of pod addresses yet (spec.podCIDR): no controller gave one"
+SHUTTING_DOWN = Readiness(False, "KubeletNotReady", "node is shutting down")
 WATCHES = 4
 """Connections for watches of what pods mount; where there are more objects, they take turns."""
 BY_NAMESPACE = "kubelet/namespace"
@@ -117,34 +123,23 @@ class Kubelet:
 
         self._runtime = RuntimeClient(config.runtime_socket, clock)
         self._cache = RuntimeCache()
-        self._events = RuntimeEvents(
-            self._runtime,
-            self._cache,
-            clock,
-            Backoff(first=0.05, cap=5.0, rng=rng),
-            self._runtime_changed,
-            relist_interval=config.relist_interval,
-        )
+        self._events = self._runtime_events()
         self._recorder = EventRecorder(client, "kubelet", clock, host=config.node_name)
         self._status = StatusManager(client, rng)
         self._prober = (HollowProber if config.hollow else Prober)(self._runtime)
         turns = OwnConnections(rng) if mounted else SharedConnections(WATCHES)
         self._objects = ObjectSource(mounted or client, rng, turns)
-        self._pods = PodWorkers(
-            informers.informer(kinds.POD, field_selector=f"spec.nodeName={config.node_name}"),
-            self._worker_settings(),
+        self._bound = informers.informer(
+            kinds.POD, field_selector=f"spec.nodeName={config.node_name}"
         )
+        settings = self._worker_settings()
+        self._pods = PodWorkers(self._bound, settings)
         self._logs = ContainerLogs(self._pods.pod, self._cache, clock)
         self._api = self._node_api(metrics)
         self._node = self._node_status()
-        self._lease = NodeLease(
-            client,
-            config.node_name,
-            clock,
-            duration=config.lease_duration,
-            interval=config.lease_renew_interval,
-            offset=config.lease_renew_offset,
-        )
+        self._lease = self._node_lease()
+        self._images = ImageCollector(config.image_gc, self._runtime, self._cache, clock)
+        self.shutdown = NodeShutdown(config.shutdown, self._pods, settings, self._node.changed)
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
 
@@ -169,6 +164,10 @@ class Kubelet:
         await self._status.start()
         await self._node.start()
         self._tasks.spawn(self._become_ready(), name="become-ready")
+        if not self._config.hollow:
+            logs = LogRotation(self._config.log_rotation, self._runtime, self._cache, self._clock)
+            self._tasks.spawn(logs.run(), name="log-rotation")
+            self._tasks.spawn(self._images.run(self._warn), name="image-gc")
 
     async def stop(self) -> None:
         await self._tasks.close()
@@ -184,10 +183,15 @@ class Kubelet:
         await self._runtime.close()
 
     async def _become_ready(self) -> None:
+        if self._config.addresses:
+            self._take_addresses()
+            self._run_static_pods()
         await self._node.registered.wait()
         await self._lease.start(self._node.uid, lambda: self._node.exists)
         await self._node.addressed.wait()
-        self._take_addresses()
+        if not self._config.addresses:
+            self._take_addresses()
+            self._run_static_pods()
         await self._bring_network_up()
         await self._services.wait_synced()
         await self._pods.start()
@@ -195,6 +199,27 @@ class Kubelet:
         self._report_weak_isolation()
         self.ready.set()
         await self._follow_runtime()
+
+    def _run_static_pods(self) -> None:
+        path, name = self._config.static_pod_path, self._config.node_name
+        if path is None:
+            return
+        manifests = ManifestDirectory(path, name, self._warn)
+        mirrors = MirrorPods(self._client, self._bound, name, self._warn, self._rng)
+
+        def read() -> None:
+            pods = manifests.read()
+            self._pods.set_static(pods)
+            mirrors.set_static(pods)
+
+        read()  # before their sandboxes can be taken for orphans
+        self._tasks.spawn(manifests.follow(read), name="static-pods")
+        self._tasks.spawn(mirrors.run(), name="mirror-pods")
+
+    def _warn(self, reason: str, message: str) -> None:
+        log.warning("%s", message)
+        if node := self._own_node.get(self._config.node_name):
+            self._recorder.event(node, "Warning", reason, message)
 
     async def _follow_runtime(self) -> None:
         """A node whose runtime fails is not Ready, so that its pods are replaced elsewhere."""
@@ -282,7 +307,7 @@ class Kubelet:
             port=self._api.port,
             runtime=self._runtime_version,
             version=self._config.version,
-            readiness=self._readiness,
+            readiness=SHUTTING_DOWN if self.shutdown.under_way else self._readiness,
             runtime_handlers=self._facts.runtime_handlers,
             isolation_level=self._facts.default_level,
         )
@@ -335,6 +360,26 @@ class Kubelet:
         )
         return WorkerSettings(
             tools, self._cache, self._status, self._config.crash_loop, self._config.settle_time
+        )
+
+    def _runtime_events(self) -> RuntimeEvents:
+        return RuntimeEvents(
+            self._runtime,
+            self._cache,
+            self._clock,
+            Backoff(first=0.05, cap=5.0, rng=self._rng),
+            self._runtime_changed,
+            relist_interval=self._config.relist_interval,
+        )
+
+    def _node_lease(self) -> NodeLease:
+        return NodeLease(
+            self._client,
+            self._config.node_name,
+            self._clock,
+            duration=self._config.lease_duration,
+            interval=self._config.lease_renew_interval,
+            offset=self._config.lease_renew_offset,
         )
 
     def _node_status(self) -> NodeStatus:

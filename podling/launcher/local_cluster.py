@@ -31,6 +31,7 @@ from podling.launcher.forking import (
 from podling.launcher.layout import Layout
 from podling.launcher.private_files import UNFINISHED, try_lock
 from podling.launcher.waiting import Deadline, WaitTimeout, wait_for
+from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers, process_table
 from podling.node.runtime.shim.process_files import StateError
 
@@ -348,11 +349,14 @@ class LocalCluster:
                 leftovers.kill_leftovers(state)
             except StateError as error:
                 self._say(f"cannot look for what the pods of {state} left: {error}")
+        for pod in (self.layout.root / "data").glob("*/kubelet/pods/*"):
+            if not node_mounts.release(pod):
+                raise ClusterError(f"a volume below {pod} is still mounted: unmount it first")
 
     def _purge(self) -> None:
         root = self.layout.root
         for name in ("data", "images", "logs", "pki"):
-            shutil.rmtree(root / name, ignore_errors=True)
+            node_mounts.remove_tree(root / name)
         files = (self.layout.kubeconfig, self.layout.images, self.layout.cluster_file)
         for file in (*files, *root.glob(f".*{UNFINISHED}")):
             file.unlink(missing_ok=True)

@@ -13,7 +13,8 @@ Values are strings as `os.environ` has them: bytes that are no text are surrogat
 383), and the container gets them as they were.
 """
 
-from collections.abc import Mapping
+import re
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from podling.kube.objects import meta
@@ -28,6 +29,8 @@ from podling.node.kubelet.containers.references import (
     Sources,
 )
 
+_ASSIGNMENT = re.compile(r"^[ \t]*([^#=\s]+)=(?:'([^']*)'|(.*))", re.MULTILINE)
+
 
 @dataclass(frozen=True, slots=True)
 class EnvironmentInputs:
@@ -36,6 +39,8 @@ class EnvironmentInputs:
     sources: Sources
     services: Mapping[str, str]
     facts: PodFacts
+    read_file: Callable[[str, str], str] = lambda volume, path: ""
+    """The text of a file in one of the pod's volumes."""
 
 
 def build(pod: Object, spec: Object, inputs: EnvironmentInputs) -> dict[str, str]:
@@ -80,6 +85,8 @@ def _value(
             return downward.resource_value(pod, reference, spec["name"], inputs.facts)
     except ValueError as error:
         raise MissingReferenceError(f"variable {entry['name']}: {error}") from None
+    if "fileKeyRef" in origin:
+        return _file_key(origin["fileKeyRef"], inputs)
     if "configMapKeyRef" in origin:
         return _key(pod, CONFIG_MAP, origin["configMapKeyRef"], inputs.sources)
     if "secretKeyRef" in origin:
@@ -98,3 +105,14 @@ def _key(pod: Object, kind: str, selector: Object, sources: Sources) -> str | No
     if optional:
         return None
     raise MissingReferenceError(f"couldn't find key {key} in {kind} {meta.namespace(pod)}/{name}")
+
+
+def _file_key(selector: Object, inputs: EnvironmentInputs) -> str | None:
+    """From a file of lines `NAME='value'`, usually written by an init container."""
+    key, path = selector["key"], selector["path"]
+    for match in _ASSIGNMENT.finditer(inputs.read_file(selector["volumeName"], path)):
+        if match[1] == key:
+            return match[3] if match[2] is None else match[2]
+    if selector.get("optional"):
+        return None
+    raise MissingReferenceError(f'environment variable key "{key}" not found in file "{path}"')

@@ -25,3 +25,8 @@ def expand(text: str, values: Mapping[str, str]) -> str:
         return "$" if name is None else values.get(name, match.group(0))
 
     return _REFERENCE.sub(replace, text)
+
+
+def names(text: str) -> list[str]:
+    """The variables that `text` refers to."""
+    return [name for name in _REFERENCE.findall(text) if name]

@@ -69,6 +69,10 @@ class MissingReferenceError(Exception):
     """Something that a pod refers to is not there; the text names it."""
 
 
+class VolumeError(MissingReferenceError):
+    """A volume cannot be set up; the text is the whole message of the Event FailedMount."""
+
+
 @dataclass(frozen=True, slots=True)
 class Sources:
     """The objects that were found, by (kind, name); absent ones are not in it."""

@@ -70,6 +70,7 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         exit_code=status.exit_code,
         image=status.image.user_specified_image or status.image.image,
         image_ref=status.image_ref,
+        mounted_images=tuple(each.image.image for each in status.mounts if each.image.image),
         reason=status.reason,
         message=status.message,
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),

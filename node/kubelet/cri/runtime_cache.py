@@ -37,6 +37,10 @@ class RuntimeCache:
     def uids(self) -> list[str]:
         return list(self._by_pod)
 
+    def containers(self) -> list[Container]:
+        """Of all pods."""
+        return [each for snapshot in self._snapshots.values() for each in snapshot.containers]
+
     def pod(self, uid: str) -> PodRuntime | None:
         """All that the runtime holds of one pod; None if nothing."""
         ids = self._by_pod.get(uid)

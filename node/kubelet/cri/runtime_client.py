@@ -24,6 +24,8 @@ from podling.node.kubelet.planning.usage import PodUsage
 CRI_VERSION = "v1"
 MAX_MESSAGE = 32 * 1024 * 1024
 """Bytes: two outputs of ExecSync at their limit."""
+SLOW_CALL = 120.0
+"""Seconds for calls that create or remove something (upstream's runtimeRequestTimeout)."""
 STOP_MARGIN = 15.0
 """Seconds that stopping a container may take beyond its grace period."""
 
@@ -37,6 +39,10 @@ class RuntimeCallError(Exception):
         super().__init__(text or code.name)
         self.call = call
         self.code = code
+
+    @property
+    def unimplemented(self) -> bool:
+        return self.code is grpc.StatusCode.UNIMPLEMENTED
 
     @property
     def not_found(self) -> bool:
@@ -127,14 +133,14 @@ class RuntimeClient:
                 self._runtime.UpdateRuntimeConfig(request, timeout=self._timeout),
             )
         except RuntimeCallError as error:
-            if error.code is not grpc.StatusCode.UNIMPLEMENTED:
+            if not error.unimplemented:
                 raise
 
     async def run_sandbox(self, config: cri.PodSandboxConfig, handler: str = "") -> str:
         """Make a sandbox; returns its id."""
         request = cri.RunPodSandboxRequest(config=config, runtime_handler=handler)
         answer = await _checked(
-            "RunPodSandbox", self._runtime.RunPodSandbox(request, timeout=60 + self._timeout)
+            "RunPodSandbox", self._runtime.RunPodSandbox(request, timeout=SLOW_CALL)
         )
         return answer.pod_sandbox_id
 
@@ -178,28 +184,51 @@ class RuntimeClient:
         )
         return [item.id for item in answer.items]
 
+    async def states(self) -> set[tuple[str, str, int]]:
+        """(id of the sandbox, own id, state) of every sandbox and container, in two calls."""
+        pods = self._runtime.ListPodSandbox(cri.ListPodSandboxRequest(), timeout=self._timeout)
+        found: set[tuple[str, str, int]] = {
+            (each.id, each.id, each.state)
+            for each in (await _checked("ListPodSandbox", pods)).items
+        }
+        call = self._runtime.ListContainers(cri.ListContainersRequest(), timeout=self._timeout)
+        containers = (await _checked("ListContainers", call)).containers
+        return found | {(each.pod_sandbox_id, each.id, each.state) for each in containers}
+
     async def stop_sandbox(self, sandbox_id: str) -> None:
         request = cri.StopPodSandboxRequest(pod_sandbox_id=sandbox_id)
-        await _checked(
-            "StopPodSandbox", self._runtime.StopPodSandbox(request, timeout=self._timeout)
-        )
+        await _checked("StopPodSandbox", self._runtime.StopPodSandbox(request, timeout=SLOW_CALL))
 
     async def remove_sandbox(self, sandbox_id: str) -> None:
         request = cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id)
         await _checked(
-            "RemovePodSandbox", self._runtime.RemovePodSandbox(request, timeout=self._timeout)
+            "RemovePodSandbox", self._runtime.RemovePodSandbox(request, timeout=SLOW_CALL)
         )
 
-    async def image(self, image: str) -> cri.Image | None:
+    async def image(self, image: cri.ImageSpec) -> cri.Image | None:
         """An image that is present; None if it is not."""
-        request = cri.ImageStatusRequest(image=_image(image))
+        request = cri.ImageStatusRequest(image=image)
         answer = await _checked(
             "ImageStatus", self._images.ImageStatus(request, timeout=self._timeout)
         )
         return answer.image if answer.HasField("image") else None
 
+    async def images(self) -> Sequence[cri.Image]:
+        call = self._images.ListImages(cri.ListImagesRequest(), timeout=self._timeout)
+        return (await _checked("ListImages", call)).images
+
+    async def remove_image(self, image_id: str) -> None:
+        request = cri.RemoveImageRequest(image=cri.ImageSpec(image=image_id))
+        await _checked("RemoveImage", self._images.RemoveImage(request, timeout=SLOW_CALL))
+
+    async def image_directory(self) -> str:
+        """A path on the file system that holds the images; empty if the runtime names none."""
+        call = self._images.ImageFsInfo(cri.ImageFsInfoRequest(), timeout=SLOW_CALL)
+        found = (await _checked("ImageFsInfo", call)).image_filesystems
+        return found[0].fs_id.mountpoint if found else ""
+
     async def pull_image(
-        self, image: str, credentials: Credentials, sandbox: cri.PodSandboxConfig
+        self, image: cri.ImageSpec, credentials: Credentials, sandbox: cri.PodSandboxConfig
     ) -> None:
         """Fetch an image, however long that takes."""
         auth = cri.AuthConfig(
@@ -207,7 +236,7 @@ class RuntimeClient:
             password=credentials.password,
             registry_token=credentials.registry_token,
         )
-        request = cri.PullImageRequest(image=_image(image), auth=auth, sandbox_config=sandbox)
+        request = cri.PullImageRequest(image=image, auth=auth, sandbox_config=sandbox)
         await _checked("PullImage", self._images.PullImage(request))
 
     async def create_container(
@@ -218,15 +247,13 @@ class RuntimeClient:
             pod_sandbox_id=sandbox_id, config=config, sandbox_config=sandbox
         )
         answer = await _checked(
-            "CreateContainer", self._runtime.CreateContainer(request, timeout=self._timeout)
+            "CreateContainer", self._runtime.CreateContainer(request, timeout=SLOW_CALL)
         )
         return answer.container_id
 
     async def start_container(self, container_id: str) -> None:
         request = cri.StartContainerRequest(container_id=container_id)
-        await _checked(
-            "StartContainer", self._runtime.StartContainer(request, timeout=self._timeout)
-        )
+        await _checked("StartContainer", self._runtime.StartContainer(request, timeout=SLOW_CALL))
 
     async def stop_container(self, container_id: str, grace: float) -> None:
         """SIGTERM, and SIGKILL after `grace` seconds; returns when it has ended."""
@@ -247,8 +274,12 @@ class RuntimeClient:
 
     async def remove_container(self, container_id: str) -> None:
         request = cri.RemoveContainerRequest(container_id=container_id)
+        await _checked("RemoveContainer", self._runtime.RemoveContainer(request, timeout=SLOW_CALL))
+
+    async def reopen_log(self, container_id: str) -> None:
+        request = cri.ReopenContainerLogRequest(container_id=container_id)
         await _checked(
-            "RemoveContainer", self._runtime.RemoveContainer(request, timeout=self._timeout)
+            "ReopenContainerLog", self._runtime.ReopenContainerLog(request, timeout=self._timeout)
         )
 
     async def execute(
@@ -312,7 +343,9 @@ class RuntimeClient:
             await stream.initial_metadata()
             connected()
             async for event in stream:
-                yield _event(event)
+                # containerd sends no status once the sandbox is removed.
+                if event.HasField("pod_sandbox_status"):
+                    yield _event(event)
         except grpc.aio.AioRpcError as error:
             raise _translated("GetContainerEvents", error) from None
         finally:
@@ -348,10 +381,6 @@ async def _checked(call: str, pending: Awaitable[T]) -> T:
 
 def _translated(call: str, error: grpc.aio.AioRpcError) -> RuntimeCallError:
     return RuntimeCallError(call, error.code(), error.details() or "")
-
-
-def _image(name: str) -> cri.ImageSpec:
-    return cri.ImageSpec(image=name, user_specified_image=name)
 
 
 def _json_object(text: str) -> dict[str, Any]:

@@ -2,7 +2,8 @@
 
 A list is taken after every (re)connection of the event stream, which closes the gap that it may
 have had, and once in a long while in case an event was lost. Nothing else polls the runtime
-periodically. (Kubernetes calls this the evented PLEG, KEP-3386.)
+periodically. (Kubernetes calls this the evented PLEG, KEP-3386.) A runtime without events, such as
+containerd 1.6 or CRI-O as installed, is polled instead (the generic PLEG).
 """
 
 import asyncio
@@ -17,6 +18,9 @@ from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 
 log = logging.getLogger(__name__)
+
+POLL_INTERVAL = 1.0
+"""Seconds."""
 
 
 class RuntimeEvents:
@@ -75,8 +79,24 @@ class RuntimeEvents:
                         elif self._cache.apply(event.snapshot):
                             self._changed(event.snapshot.uid)
             except RuntimeCallError as error:
-                log.warning("the runtime's events ended: %s", error)
-            await asyncio.sleep(self._backoff.next())
+                if not error.unimplemented:
+                    log.warning("the runtime's events ended: %s", error)
+                    await asyncio.sleep(self._backoff.next())
+                    continue
+            await self._poll()
+
+    async def _poll(self) -> None:
+        """Look at the sandboxes in which a state changed, until the runtime fails."""
+        known: set[tuple[str, str, int]] = set()
+        try:
+            while True:
+                await asyncio.sleep(POLL_INTERVAL)
+                states = await self._client.states()
+                for sandbox_id in sorted({state[0] for state in states ^ known}):
+                    await self.refresh(sandbox_id)
+                known = states
+        except RuntimeCallError as error:
+            log.warning("cannot poll the runtime: %s", error)
 
     async def _relist_forever(self) -> None:
         while True:

@@ -10,8 +10,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 IN_MODIFY = 0x2
-IN_MOVED_TO = 0x80
+IN_MOVE = 0xC0
 IN_CREATE = 0x100
+IN_DELETE = 0x200
 IN_NONBLOCK = 0o4000
 IN_CLOEXEC = 0o2000000
 
@@ -23,7 +24,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class FileWatch:
-    """Calls `changed` whenever a file in `directory` is written, made or moved there."""
+    """Calls `changed` whenever a file in `directory` is written, made, moved or removed."""
 
     def __init__(self, directory: Path, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -61,7 +62,7 @@ def _watch(directory: Path) -> int:
         return -1
     if descriptor < 0:
         return -1
-    mask = IN_MODIFY | IN_MOVED_TO | IN_CREATE
+    mask = IN_MODIFY | IN_MOVE | IN_CREATE | IN_DELETE
     if _libc.inotify_add_watch(descriptor, os.fsencode(directory), mask) < 0:
         os.close(descriptor)
         return -1

@@ -16,6 +16,8 @@ from typing import Final
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
+NAME_MAX: Final = 255
+"""Bytes of a file's name; a pod's alone may have 253."""
 HOST: Final = "/var/log"
 PODS: Final = "pods"
 CONTAINERS: Final = "containers"
@@ -37,7 +39,8 @@ class LogDirectory:
 
     def of(self, pod: Object) -> Path:
         """Where the pod's logs are; absolute if the root is."""
-        return self._pods / f"{meta.namespace(pod)}_{meta.name(pod)}_{meta.uid(pod)}"
+        start, end = f"{meta.namespace(pod)}_{meta.name(pod)}", f"_{meta.uid(pod)}"
+        return self._pods / (start[: NAME_MAX - len(end)] + end)
 
     def make(self, pod: Object, container: str = "") -> None:
         """Make the folder of a pod, or of one of its containers."""
@@ -46,7 +49,8 @@ class LogDirectory:
 
     def link(self, pod: Object, container: str, container_id: str, log_path: str) -> None:
         """Show the log of a container that has been created, by `log_path` in the pod's folder."""
-        name = f"{meta.name(pod)}_{meta.namespace(pod)}_{container}-{container_id}.log"
+        stem = f"{meta.name(pod)}_{meta.namespace(pod)}_{container}-{container_id}"
+        name = f"{stem[: NAME_MAX - 4]}.log"
         # Relative, so that it holds wherever a pod mounts the folder that has both.
         target = os.path.relpath(self.of(pod) / log_path, self._containers)
         link = self._containers / name
@@ -54,8 +58,9 @@ class LogDirectory:
         link.symlink_to(target)
 
     def remove(self, log_path: Path) -> None:
-        """Remove one log."""
-        log_path.unlink(missing_ok=True)
+        """Remove one log, with its rotated files."""
+        for path in log_path.parent.glob(f"{log_path.name}*"):
+            path.unlink(missing_ok=True)
         self._remove_dangling_links()
 
     def remove_pod(self, pod: Object) -> None:

@@ -21,6 +21,8 @@ from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
 
 FILE_LIMIT: Final = 4096
 """Bytes of a message."""
+POD_LIMIT: Final = 12 * 1024
+"""Bytes of the messages of all containers of a pod."""
 LOG_LIMIT: Final = 2048
 LOG_LINES: Final = 80
 
@@ -56,13 +58,15 @@ class TerminationMessages:
         path = self._path(meta.uid(pod), container.name, container.attempt)
         try:
             with path.open("rb") as file:
+                file.seek(max(0, os.fstat(file.fileno()).st_size - FILE_LIMIT))
                 message = file.read(FILE_LIMIT)
         except OSError:
             message = b""
         policy = (pod_spec.container(pod, container.name) or {}).get("terminationMessagePolicy")
         if not message and container.exit_code and policy == "FallbackToLogsOnError":
             message = _end_of_log(Path(container.log_path))
-        return message.decode(errors="replace")
+        share = POD_LIMIT // max(1, len(list(pod_spec.all_containers(pod))))
+        return message[:share].decode(errors="replace")
 
     def _path(self, uid: str, name: str, attempt: int) -> Path:
         return self._root / uid / "containers" / name / str(attempt)

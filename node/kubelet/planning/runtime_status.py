@@ -48,6 +48,8 @@ class Container:
     exit_code: int = 0
     image: str = ""
     image_ref: str = ""
+    mounted_images: tuple[str, ...] = ()
+    """Ids of the images that it has as volumes."""
     reason: str = ""
     """The runtime's reason for its end: `Completed`, `Error`, `OOMKilled`."""
     message: str = ""

@@ -19,6 +19,8 @@ class Admissions:
         self._name = node_name
         self._reserved = admission.Reservations()
         self._allocations: dict[str, resize.Allocation] = {}
+        self.refusal: Rejection | None = None
+        """Why the node takes no pod at all for now."""
 
     def keep(self, pod: Object) -> None:
         """The pod has been taken before: it runs here."""
@@ -26,6 +28,8 @@ class Admissions:
 
     async def admit(self, pod: Object) -> Rejection | None:
         """Take the pod, or say why not. Raises the client's errors."""
+        if self.refusal is not None:
+            return self.refusal
         node = self._node.get(self._name)
         rejection = None if node is None else self._check(pod, node)
         if rejection is not None:

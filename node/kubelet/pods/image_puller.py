@@ -9,6 +9,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
+from podling.node.images import references
 from podling.node.images.logins import Credentials
 from podling.node.kubelet.containers import container_config, pull_secrets
 from podling.node.kubelet.containers.references import Sources
@@ -39,14 +40,15 @@ class ImagePuller:
         self._clock = clock
 
     async def ensure(
-        self, pod: Object, spec: Object, sandbox: cri.PodSandboxConfig, report: Report
+        self, pod: Object, spec: Object, sandbox: cri.PodSandboxConfig, handler: str, report: Report
     ) -> cri.Image:
         """The image of a container, pulled if its policy says so. Raises ImagePullError."""
-        image, policy = spec["image"], container_config.pull_policy(spec)
-        present = None
+        image, policy = spec.get("image", ""), container_config.pull_policy(spec)
+        _check_name(image, report)
+        wanted = cri.ImageSpec(image=image, user_specified_image=image, runtime_handler=handler)
         try:
             if policy != "Always":
-                present = await self._runtime.image(image)
+                present = await self._runtime.image(wanted)
                 if present is not None:
                     text = f'Container image "{image}" already present on machine'
                     report("Normal", "Pulled", text)
@@ -55,19 +57,20 @@ class ImagePuller:
                 text = f'Container image "{image}" is not present with pull policy of Never'
                 report("Warning", "ErrImageNeverPull", text)
                 raise ImagePullError("ErrImageNeverPull", text)
-            return await self._pull(pod, image, sandbox, report)
+            return await self._pull(pod, wanted, sandbox, report)
         except RuntimeCallError as error:
             report("Warning", "Failed", f'Failed to pull image "{image}": {error}')
             report("Warning", "Failed", "Error: ErrImagePull")
             raise ImagePullError("ErrImagePull", str(error)) from None
 
     async def _pull(
-        self, pod: Object, image: str, sandbox: cri.PodSandboxConfig, report: Report
+        self, pod: Object, wanted: cri.ImageSpec, sandbox: cri.PodSandboxConfig, report: Report
     ) -> cri.Image:
+        image = wanted.image
         report("Normal", "Pulling", f'Pulling image "{image}"')
         began = self._clock()
-        await self._pull_with_any(image, await self._credentials(pod, image), sandbox)
-        pulled = await self._runtime.image(image) or cri.Image()
+        await self._pull_with_any(wanted, await self._credentials(pod, image), sandbox)
+        pulled = await self._runtime.image(wanted) or cri.Image()
         if reason := pulled.spec.annotations.get(SUBSTITUTION):
             text = f'Image "{image}" cannot be pulled, so its command runs on this node: {reason}'
             report("Warning", "ImageNotPulled", text)
@@ -78,7 +81,7 @@ class ImagePuller:
         return pulled
 
     async def _pull_with_any(
-        self, image: str, credentials: list[Credentials], sandbox: cri.PodSandboxConfig
+        self, image: cri.ImageSpec, credentials: list[Credentials], sandbox: cri.PodSandboxConfig
     ) -> None:
         """With the first credentials that the registry accepts."""
         *others, last = credentials or [Credentials()]
@@ -98,3 +101,15 @@ class ImagePuller:
         except (ApiError, TransportError):
             return []  # The registry says whether they were needed.
         return pull_secrets.credentials(image, secrets, sources)
+
+
+def _check_name(image: str, report: Report) -> None:
+    try:
+        references.parse(image)
+    except references.InvalidReference as error:
+        reason = str(error).partition(":")[0]
+        text = f'Failed to apply default image tag "{image}": '
+        text += f'couldn\'t parse image name "{image}": {reason}'
+        report("Warning", "InspectFailed", text)
+        report("Warning", "Failed", "Error: InvalidImageName")
+        raise ImagePullError("InvalidImageName", text) from None

@@ -10,7 +10,7 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import resize, resources
 from podling.node.kubelet.planning.pod_view import PodView
 from podling.node.kubelet.planning.resize import ResizeState
-from podling.node.kubelet.pods.pod_actions import NORMAL, WARNING, NodeTools
+from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, NodeTools
 
 RETRY_SECONDS = 2.0
 """Between attempts at a resize that is pending or has failed."""

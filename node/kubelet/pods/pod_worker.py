@@ -33,13 +33,9 @@ from podling.node.kubelet.planning.pod_view import Eviction, PodView, StopReason
 from podling.node.kubelet.planning.restart_policy import DelayRange, RestartHistory
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.planning.start_failures import PULL_BACK_OFF, RETRY, StartFailures
-from podling.node.kubelet.pods.pod_actions import (
-    NORMAL,
-    WARNING,
-    ActionFailedError,
-    NodeTools,
-    PodActions,
-)
+from podling.node.kubelet.pods.container_start import ContainerStart
+from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
+from podling.node.kubelet.pods.pod_actions import PodActions
 from podling.node.kubelet.pods.pod_resizer import PodResizer
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.pod_probes import PodProbes
@@ -222,8 +218,9 @@ class PodWorker:
             self._probes.stop_liveness()
             if self._bringing_up is not None:
                 self._bringing_up.cancel()
-            self._hurry_kills(view.grace_period)
-        if plan.finished:
+            self._hurry_kills(view)
+        if plan.finished and not self.finished.is_set():
+            self._tools.volumes.tear_down(self.uid, only_volumes=True)
             self.finished.set()
             self._objects.close()
             self._tools.admissions.release(self.uid)
@@ -293,7 +290,7 @@ class PodWorker:
             if plan.create_sandbox is not None:
                 if plan.sandbox_changed:
                     message = "Pod sandbox changed, it will be killed and re-created."
-                    self._actions.event(view.pod, NORMAL, "SandboxChanged", message)
+                    self._tools.event(view.pod, NORMAL, "SandboxChanged", message)
                     # One that died by itself still has its address.
                     await self._actions.stop_sandbox(view.runtime.sandboxes[0].id)
                 await self._actions.create_sandbox(view.pod, plan.create_sandbox)
@@ -323,11 +320,10 @@ class PodWorker:
     async def _start(self, view: PodView, start: Start) -> None:
         if start.restart:
             self._history.restarted(start.name, self._tools.clock())
-        addresses = pod_status.pod_ips(view, self._tools.facts.host_ips)
         if pod_spec.has_post_start_hook(view.pod, start.name):
             self._starting = start.name
         try:
-            await self._actions.start(view.pod, start, view.runtime, addresses)
+            await ContainerStart(self._tools, view, start).run()
             self._failures.succeeded(start.name)
         except ActionFailedError as error:
             self._failed(start.name, error.waiting)
@@ -383,10 +379,11 @@ class PodWorker:
             if self._killing.get(kill.container_id, (None, 0))[0] is task:
                 del self._killing[kill.container_id]
 
-    def _hurry_kills(self, grace: int) -> None:
-        """The pod may now have less time than when its containers were stopped."""
+    def _hurry_kills(self, view: PodView) -> None:
+        """The pod may have less time now; and a hook is not waited for beyond its container."""
+        running = {container.id for container in view.runtime.running}
         for container_id, (task, given) in list(self._killing.items()):
-            if grace < given:
+            if view.grace_period < given or container_id not in running:
                 del self._killing[container_id]
                 task.cancel()
 
@@ -418,12 +415,12 @@ class PodWorker:
 
     def _not_understood(self, error: Exception) -> None:
         """Something about this pod is beyond us; no other pod is to suffer from it."""
-        self._actions.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
+        self._tools.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
 
     def _failed(self, name: str, waiting: Waiting) -> None:
         shown = self._failures.failed(self._pod, name, waiting, self._tools.clock())
         if shown.reason == PULL_BACK_OFF:
-            event = partial(self._actions.event, self._pod, container=name)
+            event = partial(self._tools.event, self._pod, container=name)
             event(NORMAL, "BackOff", shown.message.partition(": ")[0])
             event(WARNING, "Failed", f"Error: {PULL_BACK_OFF}")
 
@@ -437,11 +434,12 @@ class PodWorker:
                 self._backing_off.add((name, container.attempt))
                 where = pod_status.describe(view.pod)
                 message = f"Back-off restarting failed container {name} in pod {where}"
-                self._actions.event(view.pod, WARNING, "BackOff", message, container=name)
+                self._tools.event(view.pod, WARNING, "BackOff", message, container=name)
 
     def _probe_failed(self, name: str, kind: ProbeKind, answer: Answer) -> None:
-        message = f"{kind.value.capitalize()} probe failed: {answer.output}"
-        self._actions.event(self._pod, WARNING, "Unhealthy", message, container=name)
+        verb = "errored" if answer.errored else "failed"
+        message = f"{kind.value.capitalize()} probe {verb}: {answer.output}"
+        self._tools.event(self._pod, WARNING, "Unhealthy", message, container=name)
 
     def _wake_after(self, seconds: float) -> None:
         """Schedule a turn; only the earliest one counts."""

@@ -66,6 +66,11 @@ class StatusManager:
             "status", self._report, Backoff(first=0.05, cap=5.0, rng=rng), WORKERS
         )
 
+    @property
+    def idle(self) -> bool:
+        """Everything that was published has been written."""
+        return self._reconciler.idle
+
     async def start(self) -> None:
         await self._reconciler.start()
 

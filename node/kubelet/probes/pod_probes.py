@@ -11,6 +11,7 @@ from functools import partial
 
 from podling.aiokit.tasks import TaskSet
 from podling.kube.objects.meta import Object
+from podling.node.kubelet.containers import expansion
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_view import Health
@@ -125,9 +126,9 @@ class _ContainerProbes:
     def begin(self, recorded: Object) -> None:
         now = asyncio.get_running_loop().time()
         for kind in ProbeKind:
-            question = self._target.spec.get(f"{kind.value}Probe")
-            if question:
-                self._states[kind] = ProbeState(kind, ProbeTimes.of(question), now)
+            probe = self._target.spec.get(f"{kind.value}Probe")
+            if probe:
+                self._states[kind] = ProbeState(kind, ProbeTimes.of(probe), now)
         startup = self._states.get(ProbeKind.STARTUP)
         if startup is not None and recorded.get("started"):
             startup.succeeding = True
@@ -177,16 +178,28 @@ class _ContainerProbes:
 
     async def _ask(self, state: ProbeState) -> None:
         loop = asyncio.get_running_loop()
-        question = self._target.spec[f"{state.kind.value}Probe"]
+        probe = _expanded(self._target.spec[f"{state.kind.value}Probe"], self._target.spec)
         while not state.over:
             await asyncio.sleep(max(0.0, state.next_at - loop.time()))
-            answer = await self._prober.ask(question, self._target, state.times.timeout)
+            answer = await self._prober.ask(probe, self._target, state.times.timeout)
             if not answer.success:
                 self._failed(self._target.spec["name"], state.kind, answer)
-            if state.result(answer.success, loop.time()):
+            if answer.errored:
+                state.postpone(loop.time() + state.times.period)
+            elif state.result(answer.success, loop.time()):
                 self._changed()
         if state.kind is ProbeKind.STARTUP and state.succeeding:
             self._after_startup()
+
+
+def _expanded(probe: Object, spec: Object) -> Object:
+    """A probe's command may refer to the variables whose values stand in the spec."""
+    if "exec" not in probe:
+        return probe
+    values = {each["name"]: each["value"] for each in spec.get("env") or () if "value" in each}
+    return {
+        "exec": {"command": [expansion.expand(word, values) for word in probe["exec"]["command"]]}
+    }
 
 
 def _recorded(pod: Object, container_id: str) -> Object:

@@ -15,6 +15,9 @@ from typing import Self
 
 from podling.kube.objects.meta import Object
 
+SECOND_LOOK = 1.0
+"""Seconds, at most, from a readiness probe's first failure to its next run."""
+
 
 class ProbeKind(enum.Enum):
     """The kind of probe; the value begins its field name (`livenessProbe`) and its events."""
@@ -65,13 +68,20 @@ class ProbeState:
         return self.condemned or (self.kind is ProbeKind.STARTUP and self.succeeding)
 
     def postpone(self, now: float) -> None:
-        """The startup probe has just succeeded: the first probe may run."""
+        """The next probe does not run before `now`."""
         self.next_at = max(self.next_at, now)
 
     def result(self, success: bool, now: float) -> bool:
         """Take one result; return whether the verdict (or `condemned`) changed."""
         # Without catching up: a probe that was late does not run twice in a row.
         self.next_at = max(self.next_at + self.times.period, now)
+        if (
+            self.kind is ProbeKind.READINESS
+            and self._last is None
+            and not (success or self.succeeding)
+        ):
+            # The first probe comes so soon after the start that hardly any server is listening.
+            self.next_at = min(self.next_at, now + SECOND_LOOK)
         if success is self._last:
             self._row += 1
         else:

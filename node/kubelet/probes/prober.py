@@ -7,9 +7,9 @@ result is yes or no, with a text for people.
 import asyncio
 import os
 import ssl
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
+from urllib.parse import urljoin, urlsplit
 
 import aiohttp
 import grpc
@@ -21,16 +21,22 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeCli
 from podling.node.kubelet.planning import pod_spec
 
 USER_AGENT: Final = "kube-probe/1.37"
+DEFAULT_HEADERS: Final = {"User-Agent": USER_AGENT, "Accept": "*/*", "Accept-Encoding": ""}
+REDIRECTS: Final = 10
 OUTPUT_LIMIT: Final = 10 * 1024
 """Bytes of a body or an output that are read and shown."""
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What came of one question."""
+    """The result of one probe or hook."""
 
     success: bool
     output: str
+    errored: bool = False
+    """The runtime failed, which says nothing about the container."""
+    responded: bool = False
+    """An HTTP server answered with an error, which is enough for a hook."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +93,9 @@ class Prober:
             return Answer(False, f"no answer within {timeout:g}s")
         except aiohttp.ClientConnectorError as error:
             return _refused(error.host, error.port, error.os_error)
-        except (OSError, ValueError, aiohttp.ClientError, RuntimeCallError) as error:
+        except RuntimeCallError as error:
+            return Answer(False, str(error), errored=error.code is grpc.StatusCode.UNAVAILABLE)
+        except (OSError, ValueError, aiohttp.ClientError) as error:
             return Answer(False, str(error) or type(error).__name__)
         except grpc.aio.AioRpcError as error:
             return Answer(False, f"{error.code().name}: {error.details()}")
@@ -103,13 +111,22 @@ class Prober:
         if self._session is None:
             raise ValueError("the prober has not been started")
         url = http_url(action, target)
-        async with self._session.get(
-            url, headers=_headers(action), allow_redirects=False
-        ) as response:
-            body = await response.content.read(OUTPUT_LIMIT)
-            if 200 <= response.status < 400:
+        headers, omitted = _headers(action)
+        for _ in range(REDIRECTS):
+            async with self._session.get(
+                url, headers=headers, skip_auto_headers=omitted, allow_redirects=False
+            ) as response:
+                body = await response.content.read(OUTPUT_LIMIT)
+            if not 200 <= response.status < 400:
+                return Answer(
+                    False, f"HTTP probe failed with statuscode: {response.status}", responded=True
+                )
+            location = response.headers.get("Location") if response.status >= 300 else None
+            # A redirect to another host is a success, and is not followed.
+            if not location or urlsplit(urljoin(url, location)).hostname != urlsplit(url).hostname:
                 return Answer(True, body.decode(errors="replace"))
-            return Answer(False, f"HTTP probe failed with statuscode: {response.status}")
+            url = urljoin(url, location)
+        return Answer(False, f"stopped after {REDIRECTS} redirects")
 
 
 def http_url(action: Object, target: Target) -> str:
@@ -122,9 +139,13 @@ def http_url(action: Object, target: Target) -> str:
     return f"{action.get('scheme', 'HTTP').lower()}://{host}:{port}{separator}{path}"
 
 
-def _headers(action: Object) -> Mapping[str, str]:
-    given = {entry["name"]: entry["value"] for entry in action.get("httpHeaders") or []}
-    return {"User-Agent": USER_AGENT, "Accept": "*/*", **given}
+def _headers(action: Object) -> tuple[list[tuple[str, str]], list[str]]:
+    """Those to send, and the names of those to leave out: an empty value removes a default."""
+    headers = [
+        (each["name"].title(), each.get("value", "")) for each in action.get("httpHeaders") or []
+    ]
+    headers += [default for default in DEFAULT_HEADERS.items() if default[0] not in dict(headers)]
+    return [each for each in headers if each[1]], [name for name, value in headers if not value]
 
 
 async def _tcp(action: Object, target: Target) -> Answer:
@@ -147,7 +168,11 @@ def _refused(host: str, port: int | None, error: OSError) -> Answer:
 
 async def _grpc(action: Object, target: Target) -> Answer:
     request = health_pb2.HealthCheckRequest(service=action.get("service") or "")
-    async with grpc.aio.insecure_channel(f"{target.address}:{action['port']}") as channel:
+    host = f"[{target.address}]" if ":" in target.address else target.address
+    # Neither through the node's HTTP proxy, nor with the back-off of an earlier probe's channel.
+    options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
+    async with grpc.aio.insecure_channel(f"{host}:{action['port']}", options) as channel:
         answer = await health_pb2_grpc.HealthStub(channel).Check(request)
     serving = answer.status == health_pb2.HealthCheckResponse.SERVING
-    return Answer(serving, f"service is {answer.ServingStatus.Name(answer.status)}")
+    status = answer.ServingStatus.Name(answer.status)
+    return Answer(serving, "" if serving else f'service unhealthy (responded with "{status}")')

@@ -8,10 +8,11 @@ So a reader sees all files of one version of the object or all of the next, neve
 folder's name is a hash of what is in it: unchanged content is not written again.
 """
 
+import contextlib
 import hashlib
 import os
 import shutil
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from podling.node.kubelet.volumes.volume_files import VolumeFile
@@ -19,8 +20,13 @@ from podling.node.kubelet.volumes.volume_files import VolumeFile
 DATA = "..data"
 
 
-def write_files(directory: Path, files: Iterable[VolumeFile]) -> bool:
-    """Make `files` the content of a volume in one step; whether anything changed."""
+def write_files(
+    directory: Path, files: Iterable[VolumeFile], finish: Callable[[Path], None] = lambda _: None
+) -> bool:
+    """Make `files` the content of a volume in one step; whether anything changed.
+
+    `finish` is called with the new files' folder before any reader can see them.
+    """
     files = sorted(files, key=lambda file: file.path)
     version = _version(files)
     link = directory / DATA
@@ -37,6 +43,13 @@ def write_files(directory: Path, files: Iterable[VolumeFile]) -> bool:
         with os.fdopen(descriptor, "wb") as out:
             out.write(file.content)
         path.chmod(file.mode)
+        if file.owner is not None:
+            # Who may not give files away runs its containers as itself.
+            with contextlib.suppress(OSError):
+                os.chown(path, file.owner, -1)
+    for folder in {staged, *(staged / up for file in files for up in Path(file.path).parents)}:
+        folder.chmod(0o755)
+    finish(staged)
     swapped = directory / f"{DATA}.next"
     swapped.unlink(missing_ok=True)
     swapped.symlink_to(version)
@@ -50,7 +63,8 @@ def write_files(directory: Path, files: Iterable[VolumeFile]) -> bool:
 def _link_names(directory: Path, names: set[str]) -> None:
     """Every top-level name leads through `..data`; names that are no more, are removed."""
     for entry in directory.iterdir():
-        if not entry.name.startswith("..") and entry.name not in names:
+        # What is no link is the mount point of another volume.
+        if not entry.name.startswith("..") and entry.name not in names and entry.is_symlink():
             entry.unlink()
     for name in names:
         entry = directory / name

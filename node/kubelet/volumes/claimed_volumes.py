@@ -5,7 +5,7 @@ from podling.kube.client.client import Client
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.containers.references import MissingReferenceError
+from podling.node.kubelet.containers.references import MissingReferenceError, VolumeError
 
 
 class ClaimedVolumes:
@@ -17,20 +17,30 @@ class ClaimedVolumes:
     async def read(self, pod: Object) -> dict[str, Object]:
         """By the name of the pod's volume.
 
-        MissingReferenceError says which claim is not usable; raises the client's errors.
+        VolumeError says which claim is not usable; raises the client's errors.
         """
-        return {name: await self._volume(pod, claim) for name, claim in volumes.claims_of(pod)}
+        found = {}
+        for name, claim in volumes.claims_of(pod):
+            try:
+                found[name] = await self._volume(pod, claim)
+            except MissingReferenceError as error:
+                raise VolumeError(
+                    f"Unable to attach or mount volumes: unmounted volumes=[{name}], unattached "
+                    f"volumes=[], failed to process volumes=[{name}]: error processing PVC "
+                    f"{meta.namespace(pod)}/{claim}: {error}"
+                ) from None
+        return found
 
     async def _volume(self, pod: Object, name: str) -> Object:
         namespace = meta.namespace(pod)
         try:
             claim = await self._client.get(kinds.PERSISTENT_VOLUME_CLAIM, name, namespace)
             if not volumes.is_bound(claim):
-                raise MissingReferenceError(f'persistentvolumeclaim "{name}" is not bound')
+                raise MissingReferenceError("PVC is not bound")
             volume_name = claim["spec"]["volumeName"]
             volume = await self._client.get(kinds.PERSISTENT_VOLUME, volume_name)
         except NotFound as error:
-            raise MissingReferenceError(str(error)) from None
+            raise MissingReferenceError(f"failed to fetch PVC from API server: {error}") from None
         if (volume["spec"].get("claimRef") or {}).get("uid") != meta.uid(claim):
             raise MissingReferenceError(
                 f'persistentvolume "{volume_name}" is not bound to claim "{namespace}/{name}"'

@@ -4,11 +4,10 @@ configMap settings {a: "1", b: "2"}, items [{key: a, path: conf/a}]   ->  conf/a
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.containers import downward, references
+from podling.node.kubelet.containers import downward, references, security_context
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import (
     CONFIG_MAP,
@@ -17,9 +16,14 @@ from podling.node.kubelet.containers.references import (
     Reference,
     Sources,
 )
+from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.volumes import trust_bundles
 
 DEFAULT_MODE = 0o644
+MISSING_KEY = {
+    CONFIG_MAP: "configmap references non-existent config key",
+    SECRET: "references non-existent secret key",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +33,7 @@ class VolumeFile:
     path: str
     content: bytes
     mode: int
+    owner: int | None = None
 
 
 def has_files(volume: Object) -> bool:
@@ -40,7 +45,7 @@ def files(pod: Object, volume: Object, sources: Sources, facts: PodFacts) -> lis
     """What has to be in `volume`; MissingReferenceError names what is missing."""
     if "projected" in volume:
         projected = volume["projected"]
-        mode = projected.get("defaultMode") or DEFAULT_MODE
+        mode = projected.get("defaultMode", DEFAULT_MODE)
         parts = [
             file
             for source in projected.get("sources") or []
@@ -50,7 +55,7 @@ def files(pod: Object, volume: Object, sources: Sources, facts: PodFacts) -> lis
         holder = next(
             volume[kind] for kind in ("configMap", "secret", "downwardAPI") if kind in volume
         )
-        mode = holder.get("defaultMode") or DEFAULT_MODE
+        mode = holder.get("defaultMode", DEFAULT_MODE)
         parts = list(_of_source(pod, volume, mode, sources, facts))
     # Where two sources give the same path the later one wins, as in upstream.
     return list({file.path: _checked(volume, file) for file in parts}.values())
@@ -62,30 +67,43 @@ def _of_source(
     if "configMap" in source:
         holder = source["configMap"]
         reference = Reference(CONFIG_MAP, holder.get("name", ""), bool(holder.get("optional")))
-        yield from _of_entries(pod, holder, reference, mode, sources)
+        yield from _of_entries(holder, reference, mode, sources)
     elif "secret" in source:
         holder = source["secret"]
         name = holder.get("secretName") or holder.get("name", "")
         reference = Reference(SECRET, name, bool(holder.get("optional")))
-        yield from _of_entries(pod, holder, reference, mode, sources)
+        yield from _of_entries(holder, reference, mode, sources)
     elif "downwardAPI" in source:
         for item in source["downwardAPI"].get("items") or []:
             text = _downward_text(pod, item, facts)
-            yield VolumeFile(item["path"], text.encode(), item.get("mode") or mode)
+            yield VolumeFile(item["path"], text.encode(), item.get("mode", mode))
     elif "serviceAccountToken" in source:
         holder = source["serviceAccountToken"]
         token = sources.tokens.get(references.token_reference(holder))
         if token is None:
             raise MissingReferenceError("there is no token of the service account")
-        yield VolumeFile(holder["path"], token.encode(), mode)
+        yield _private(pod, VolumeFile(holder["path"], token.encode(), mode))
     elif "clusterTrustBundle" in source:
         holder = source["clusterTrustBundle"]
-        yield VolumeFile(holder["path"], trust_bundles.anchors(holder, sources), mode)
+        yield _private(
+            pod, VolumeFile(holder["path"], trust_bundles.anchors(holder, sources), mode)
+        )
     elif "podCertificate" in source:
-        yield from _of_certificate(source["podCertificate"], mode, sources)
+        for file in _of_certificate(source["podCertificate"], mode, sources):
+            yield _private(pod, file)
     else:
         kind = next(iter(source), "nothing")
         raise MissingReferenceError(f"projected source {kind} is not supported by this node")
+
+
+def _private(pod: Object, file: VolumeFile) -> VolumeFile:
+    """Credentials are for their user or fsGroup alone, where the pod's spec says who that is."""
+    specs = pod_spec.all_containers(pod)
+    users = {security_context.effective(pod, spec).get("runAsUser") for spec in specs}
+    owner = users.pop() if len(users) == 1 else None
+    if owner is None and "fsGroup" not in (pod["spec"].get("securityContext") or {}):
+        return file
+    return replace(file, mode=0o600, owner=owner)
 
 
 def _of_certificate(holder: Object, mode: int, sources: Sources) -> Iterator[VolumeFile]:
@@ -102,7 +120,7 @@ def _of_certificate(holder: Object, mode: int, sources: Sources) -> Iterator[Vol
 
 
 def _of_entries(
-    pod: Object, holder: Object, reference: Reference, mode: int, sources: Sources
+    holder: Object, reference: Reference, mode: int, sources: Sources
 ) -> Iterator[VolumeFile]:
     data = sources.data(reference) or {}
     items = holder.get("items")
@@ -112,12 +130,9 @@ def _of_entries(
         return
     for item in items:
         if item["key"] in data:
-            yield VolumeFile(item["path"], data[item["key"]], item.get("mode") or mode)
+            yield VolumeFile(item["path"], data[item["key"]], item.get("mode", mode))
         elif not reference.optional:
-            where = f"{meta.namespace(pod)}/{reference.name}"
-            raise MissingReferenceError(
-                f"{reference.kind} {where} has no key {item['key']}, which a volume asks for"
-            )
+            raise MissingReferenceError(f"{MISSING_KEY[reference.kind]}: {item['key']}")
 
 
 def _downward_text(pod: Object, item: Object, facts: PodFacts) -> str:

@@ -3,20 +3,24 @@
 A volume is a folder of the pod's, or a link to what lies elsewhere on the node:
 
     emptyDir, configMap, secret, downwardAPI, projected      a folder
+    emptyDir of medium Memory                                a tmpfs, or a link into /dev/shm
+    image                                                    nothing: the runtime mounts it
     hostPath                                                 a link to the path, or to pods' logs
     persistentVolumeClaim, ephemeral                         a link to where the PersistentVolume is
 """
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
-from podling.kube.objects import own_volumes
+from podling.kube.objects import own_volumes, quantity
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.logs import log_directory
-from podling.node.kubelet.volumes import atomic_writer, volume_files
+from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.volumes import atomic_writer, node_mounts, ownership, volume_files
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,14 +56,40 @@ def set_up(path: Path, given: SetUp) -> None:
 
 
 def _files(path: Path, given: SetUp) -> None:
-    path.mkdir(mode=0o755, parents=True, exist_ok=True)
+    path.mkdir(parents=True, exist_ok=True)
+    path.chmod(0o755)
     files = volume_files.files(given.pod, given.volume, given.sources, given.facts)
-    atomic_writer.write_files(path, files)
+    atomic_writer.write_files(
+        path, files, partial(ownership.apply, pod=given.pod, permissions=ownership.READ)
+    )
 
 
 def _empty(path: Path, given: SetUp) -> None:
-    path.mkdir(mode=0o777, parents=True, exist_ok=True)
+    source, pod_directory = given.volume.get("emptyDir") or {}, path.parent.parent
+    medium = source.get("medium")
+    if medium == "Memory":
+        if node_mounts.is_in_memory(path, pod_directory):
+            return
+        node_mounts.make_in_memory(path, _memory_size(source, given), pod_directory)
+    elif medium:
+        raise MissingReferenceError(f'unknown storage medium "{medium}"')
+    elif path.exists():
+        return
+    else:
+        path.mkdir(parents=True)
     path.chmod(0o777)
+    ownership.apply(path, given.pod)
+
+
+def _memory_size(source: Object, given: SetUp) -> int:
+    """Bytes: the least of the volume's limit, the pod's, and what the node has; 0: unknown."""
+    limits = [
+        quantity.parse(spec.get("resources", {}).get("limits", {}).get("memory", "0")).value()
+        for spec in pod_spec.all_containers(given.pod)
+    ]
+    amounts = source.get("sizeLimit"), given.facts.allocatable.get("memory")
+    sizes = [quantity.parse(amount or "0").value() for amount in amounts]
+    return min(filter(None, [*sizes, sum(limits) if all(limits) else 0]), default=0)
 
 
 def _host_path(path: Path, given: SetUp) -> None:
@@ -76,7 +106,11 @@ def _claimed(path: Path, given: SetUp) -> None:
         raise MissingReferenceError(
             f"PersistentVolumes of type {kind} are not supported by this node"
         )
-    _link(path, find(spec[kind], given.directories))
+    target = find(spec[kind], given.directories)
+    read_only = given.volume.get("persistentVolumeClaim", {}).get("readOnly")
+    if kind != "hostPath" and not read_only and not path.is_symlink() and target.is_dir():
+        ownership.apply(target, given.pod)
+    _link(path, target)
 
 
 def _local(source: Object, directories: NodeDirectories) -> Path:
@@ -118,6 +152,7 @@ TYPES: Mapping[str, Callable[[Path, SetUp], None]] = {
     "emptyDir": _empty,
     "ephemeral": _claimed,
     "hostPath": _host_path,
+    "image": lambda path, given: None,
     "persistentVolumeClaim": _claimed,
     "projected": _files,
     "secret": _files,

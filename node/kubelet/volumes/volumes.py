@@ -2,10 +2,12 @@
 
 ROOT/pods/UID/volumes/NAME      one volume of one pod; `volume_types` says what it is
 ROOT/pods/UID/etc-hosts         its /etc/hosts
+ROOT/pods/UID/volume-subpaths   mount points, in use while a container starts (`sub_paths`)
 """
 
+import contextlib
 import os
-import shutil
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from podling.kube.objects import meta
@@ -13,9 +15,16 @@ from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import expansion, pod_dns
 from podling.node.kubelet.containers.downward import PodFacts
-from podling.node.kubelet.containers.references import MissingReferenceError, Sources
-from podling.node.kubelet.volumes import volume_files, volume_types
+from podling.node.kubelet.containers.references import MissingReferenceError, Sources, VolumeError
+from podling.node.kubelet.volumes import node_mounts, sub_paths, volume_files, volume_types
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
+
+READ_LIMIT = 1 << 20
+"""Characters."""
+PROPAGATIONS = {
+    "HostToContainer": cri.PROPAGATION_HOST_TO_CONTAINER,
+    "Bidirectional": cri.PROPAGATION_BIDIRECTIONAL,
+}
 
 
 class Volumes:
@@ -28,7 +37,7 @@ class Volumes:
     def set_up(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
         """Make all volumes of the pod be there and current.
 
-        MissingReferenceError names what is missing; what a pod may not have is said alike.
+        VolumeError names what is missing; what a pod may not have is said alike.
         """
         self._root.mkdir(mode=0o750, parents=True, exist_ok=True)
         for volume in pod["spec"].get("volumes") or []:
@@ -36,25 +45,62 @@ class Volumes:
             try:
                 volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
             except (OSError, MissingReferenceError) as error:
-                raise MissingReferenceError(f'volume "{volume["name"]}": {error}') from None
+                text = f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}'
+                raise VolumeError(text) from None
 
-    def mounts(self, pod: Object, spec: Object, environment: dict[str, str]) -> list[cri.Mount]:
-        """The mounts of container `spec`, whose volumes have been set up."""
-        volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or []}
+    @contextlib.contextmanager
+    def mounts(
+        self, pod: Object, spec: Object, environment: Mapping[str, str]
+    ) -> Iterator[list[cri.Mount]]:
+        """The mounts of container `spec`, which must be started before the block ends.
+
+        Its volumes have been set up. Raises MissingReferenceError.
+        """
+        places = self._root / meta.uid(pod) / "volume-subpaths" / spec["name"]
+        with contextlib.ExitStack() as stack:
+            found = []
+            for index, entry in enumerate(spec.get("volumeMounts") or []):
+                mount, below = self._mount(pod, entry), _sub_path(entry, environment)
+                if mount.HasField("image"):
+                    mount.image_sub_path = below
+                elif below:
+                    pinned = sub_paths.pinned(Path(mount.host_path), below, places / str(index))
+                    try:
+                        mount.host_path = str(stack.enter_context(pinned))
+                    except (OSError, MissingReferenceError) as error:
+                        raise MissingReferenceError(
+                            f'failed to prepare subPath for volumeMount "{entry["name"]}" of '
+                            f'container "{spec["name"]}": {error}'
+                        ) from None
+                found.append(mount)
+            yield found
+
+    def devices(self, pod: Object, spec: Object) -> list[cri.Device]:
+        """The container's raw block volumes. Raises MissingReferenceError."""
         found = []
-        for mount in spec.get("volumeMounts") or []:
-            volume = volumes.get(mount["name"])
-            if volume is None:
-                raise MissingReferenceError(f'volume "{mount["name"]}" is not one of the pod\'s')
-            try:
-                host = self._host_path(pod, volume, mount, environment)
-            except OSError as error:
-                raise MissingReferenceError(f'volume "{mount["name"]}": {error}') from None
-            readonly = bool(mount.get("readOnly")) or _is_read_only(volume)
+        for entry in spec.get("volumeDevices") or []:
+            path = self.directory(meta.uid(pod), entry["name"]).resolve()
+            if not path.is_block_device():
+                raise MissingReferenceError(f'volume "{entry["name"]}" is not a block device')
+            access = "r" if _is_read_only(_volume(pod, entry["name"])) else "mrw"
             found.append(
-                cri.Mount(container_path=mount["mountPath"], host_path=str(host), readonly=readonly)
+                cri.Device(
+                    container_path=entry["devicePath"], host_path=str(path), permissions=access
+                )
             )
         return found
+
+    def read(self, pod: Object, volume: str, path: str) -> str:
+        """The text of a small file that the pod wrote; empty if there is none. Raises OSError."""
+        directory = self.directory(meta.uid(pod), volume)
+        with (
+            contextlib.suppress(FileNotFoundError),
+            sub_paths.opened(directory, path, create=False) as descriptor,
+        ):
+            if sub_paths.path_of(descriptor).is_file():
+                with sub_paths.path_of(descriptor).open(errors="surrogateescape") as file:
+                    return file.read(READ_LIMIT)
+        return ""
 
     def hosts_mount(self, pod: Object, spec: Object, text: str) -> list[cri.Mount]:
         """Write the pod's /etc/hosts, unless the container mounts its own. Raises OSError."""
@@ -69,9 +115,13 @@ class Volumes:
         readonly = bool((spec.get("securityContext") or {}).get("readOnlyRootFilesystem"))
         return [cri.Mount(container_path=pod_dns.HOSTS, host_path=str(path), readonly=readonly)]
 
-    def tear_down(self, uid: str) -> None:
-        """Remove everything of a pod; it may be gone already."""
-        shutil.rmtree(self._root / uid, ignore_errors=True)
+    def tear_down(self, uid: str, *, only_volumes: bool = False) -> None:
+        """Remove everything of a pod, or only its volumes; they may be gone already."""
+        directory = self._root / uid
+        doomed = directory / "volumes" if only_volumes else directory
+        # Never through a mount: what is there is not the pod's.
+        if doomed.exists() and node_mounts.release(directory):
+            node_mounts.remove_tree(doomed)
 
     def uids(self) -> list[str]:
         """The pods that have directories here."""
@@ -80,27 +130,46 @@ class Volumes:
     def directory(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
 
-    def _host_path(
-        self, pod: Object, volume: Object, mount: Object, environment: dict[str, str]
-    ) -> Path:
-        base = self.directory(meta.uid(pod), volume["name"])
-        if base.is_symlink():
-            base = base.readlink()
-        below = mount.get("subPath") or ""
-        if mount.get("subPathExpr"):
-            below = expansion.expand(mount["subPathExpr"], environment)
-        if not below:
-            return base
-        real = (base / below).resolve()
-        if not real.is_relative_to(base.resolve()):
-            raise MissingReferenceError(
-                f'volume "{volume["name"]}": subPath "{below}" leads out of the volume'
-            )
-        if not real.exists():
-            real.mkdir(parents=True)
-        return real
+    def _mount(self, pod: Object, entry: Object) -> cri.Mount:
+        """Of the whole volume."""
+        volume = _volume(pod, entry["name"])
+        mount = cri.Mount(
+            container_path=os.path.join("/", entry["mountPath"]),
+            readonly=bool(entry.get("readOnly")) or _is_read_only(volume),
+            propagation=PROPAGATIONS.get(
+                entry.get("mountPropagation", ""), cri.PROPAGATION_PRIVATE
+            ),
+        )
+        if "image" in volume:
+            mount.image.image = mount.image.user_specified_image = volume["image"]["reference"]
+        else:
+            path = self.directory(meta.uid(pod), volume["name"])
+            mount.host_path = str(path.readlink() if path.is_symlink() else path)
+        return mount
+
+
+def _volume(pod: Object, name: str) -> Object:
+    volumes: list[Object] = pod["spec"].get("volumes") or []
+    for volume in volumes:
+        if volume["name"] == name:
+            return volume
+    raise MissingReferenceError(f'cannot find volume "{name}" to mount into container')
+
+
+def _sub_path(entry: Object, environment: Mapping[str, str]) -> str:
+    expression = entry.get("subPathExpr")
+    if not expression:
+        return str(entry.get("subPath") or "")
+    if missing := [name for name in expansion.names(expression) if not environment.get(name)]:
+        raise MissingReferenceError(f"missing value for {', '.join(missing)}")
+    path = expansion.expand(expression, environment)
+    if path.startswith("/"):
+        raise MissingReferenceError(f"error SubPath `{path}` must not be an absolute path")
+    if ".." in path.split("/"):
+        raise MissingReferenceError(f"unable to provision SubPath `{path}`: must not contain '..'")
+    return path
 
 
 def _is_read_only(volume: Object) -> bool:
     claim = volume.get("persistentVolumeClaim") or {}
-    return bool(claim.get("readOnly")) or volume_files.has_files(volume)
+    return bool(claim.get("readOnly")) or "image" in volume or volume_files.has_files(volume)

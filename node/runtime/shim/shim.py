@@ -50,10 +50,10 @@ OnEnded = Callable[[ProcessRecord], None]
 class ShimLimits:
     """The bounds of what one shim does."""
 
-    log_bytes: int = 10 * 1024 * 1024
-    """Size at which a container's log is rotated (kubelet: containerLogMaxSize)."""
-    log_files: int = 5
-    """Files kept of one container, with the current one (kubelet: containerLogMaxFiles)."""
+    log_bytes: int = 256 * 1024 * 1024
+    """Size at which a log is rotated here. The kubelet does it much earlier, unless it is down."""
+    log_files: int = 2
+    """Files kept of one container, with the current one."""
     exec_output_bytes: int = 16 * 1024 * 1024
     """What is kept of each output of a command run beside a container."""
     processes: int = 2000

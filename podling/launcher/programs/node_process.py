@@ -131,6 +131,7 @@ def _kubelet_config(layout: Layout, cluster: Cluster, node: NodeEntry) -> Kubele
         provider_id=f"{ThisMachine.name}://{node.name}",
         runtime_socket=str(layout.socket(f"{node.name}-cri")),
         root_directory=layout.data(node.name) / "kubelet",
+        static_pod_path=layout.data(node.name) / "manifests",
         volume_directory=layout.volumes,
         hidden_directory=layout.root,
         log_directory=layout.data(node.name) / "log",

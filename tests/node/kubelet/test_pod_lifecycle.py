@@ -1,5 +1,7 @@
 """Restart rules, ephemeral containers, readiness gates, and the order in which a pod ends."""
 
+from pathlib import Path
+
 import pytest
 
 from podling.kube import kinds
@@ -116,3 +118,28 @@ async def test_a_container_restarts_though_its_config_map_is_gone(ready_node: No
     await ready_node.until_event("FailedMount")
     ready_node.runtime.exit("web", "app", 1)
     await ready_node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
+
+
+async def test_a_sleep_hook_ends_with_its_container(ready_node: Node) -> None:
+    spec = container_spec(lifecycle={"preStop": {"sleep": {"seconds": 500}}})
+    await ready_node.create(pod(spec, terminationGracePeriodSeconds=600))
+    await ready_node.until_running()
+    await ready_node.client.delete(kinds.POD, "web", "default")
+    await ready_node.until_event("Killing")
+    ready_node.runtime.exit("web", "app")
+    await ready_node.until_gone()
+
+
+async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: Node) -> None:
+    source = {"fileKeyRef": {"volumeName": "v", "path": "env", "key": "B"}}
+    spec = container_spec(env=[{"name": "GOT", "valueFrom": source}])
+    setup = container_spec("setup", volumeMounts=[{"name": "v", "mountPath": "/v"}])
+    await ready_node.create(
+        pod(spec, initContainers=[setup], volumes=[{"name": "v", "emptyDir": {}}])
+    )
+    await until_only(ready_node, "setup")
+    volume = ready_node.runtime.container("web", "setup").config.mounts[0].host_path
+    (Path(volume) / "env").write_text("# B='no'\nA='x\nB=no'\nB='two\nlines' # comment\n")
+    ready_node.runtime.exit("web", "setup")
+    await until_only(ready_node, "app")
+    assert ready_node.runtime.container("web", "app").config.envs[0].value == b"two\nlines"

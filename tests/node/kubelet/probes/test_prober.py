@@ -40,6 +40,8 @@ async def web_port() -> AsyncIterator[int]:
             return web.Response(status=418)
         if request.path == "/slow":
             await asyncio.sleep(60)
+        if "to" in request.query:
+            raise web.HTTPFound(request.query["to"])
         status = int(request.query.get("status", "200"))
         return web.Response(status=status, text=request.headers.get("X-Test", "body"))
 
@@ -62,6 +64,16 @@ async def test_an_http_status_decides(
     assert answer.success is good
     if not good:
         assert answer.output == f"HTTP probe failed with statuscode: {status}"
+
+
+@pytest.mark.parametrize(
+    ("to", "good"), [("/", True), ("/?status=500", False), ("//a.invalid", True)]
+)
+async def test_redirects_are_followed_on_the_same_host(
+    prober: Prober, web_port: int, to: str, good: bool
+) -> None:
+    probe = {"httpGet": {"port": web_port, "path": f"/?to={to}"}}
+    assert (await prober.ask(probe, target(), LIMIT)).success is good
 
 
 async def test_a_port_may_be_named_and_headers_given(prober: Prober, web_port: int) -> None:
@@ -98,13 +110,16 @@ async def test_grpc_asks_the_health_service(prober: Prober) -> None:
         assert (await prober.ask(question, target(), LIMIT)).success
         await servicer.set("", health_pb2.HealthCheckResponse.NOT_SERVING)
         answer = await prober.ask(question, target(), LIMIT)
-        assert (answer.success, answer.output) == (False, "service is NOT_SERVING")
+        assert (answer.success, answer.output) == (
+            False,
+            'service unhealthy (responded with "NOT_SERVING")',
+        )
     finally:
         await server.stop(None)
 
 
-async def test_a_command_whose_runtime_is_away_has_failed(prober: Prober) -> None:
-    assert not (await prober.ask({"exec": {"command": ["true"]}}, target(), LIMIT)).success
+async def test_a_command_whose_runtime_is_away_has_no_result(prober: Prober) -> None:
+    assert (await prober.ask({"exec": {"command": ["true"]}}, target(), LIMIT)).errored
 
 
 async def test_nonsense_is_a_failure_too(prober: Prober) -> None:

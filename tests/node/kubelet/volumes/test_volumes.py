@@ -1,5 +1,6 @@
 import base64
 import os
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -46,9 +47,9 @@ def set_up(root: Path, of: Object, sources: Sources = SOURCES) -> Path:
     """Returns the host path of the pod's one mount."""
     made = volumes(root)
     made.set_up(of, sources, FACTS)
-    mounts = made.mounts(of, of["spec"]["containers"][0], {"NAME": "expanded"})
-    assert [mount.container_path for mount in mounts] == ["/v"]
-    return Path(mounts[0].host_path)
+    with made.mounts(of, of["spec"]["containers"][0], {"NAME": "expanded"}) as (mount,):
+        assert mount.container_path == "/v"
+        return Path(mount.host_path)
 
 
 def test_an_empty_directory_is_kept_and_removed_with_the_pod(tmp_path: Path) -> None:
@@ -141,14 +142,14 @@ def test_nothing_is_mounted_from_the_directory_of_the_cluster(tmp_path: Path, pa
 
 
 def test_a_sub_path_is_made_and_may_not_leave_the_volume(tmp_path: Path) -> None:
-    path = set_up(tmp_path, with_volume({"subPath": "deep/er"}, emptyDir={}))
-    assert path.is_dir()
-    assert path.parts[-2:] == ("deep", "er")
-    expanded = set_up(tmp_path, with_volume({"subPathExpr": "$(NAME)"}, emptyDir={}))
-    assert expanded.name == "expanded"
+    path = set_up(tmp_path, with_volume(emptyDir={}))
+    set_up(tmp_path, with_volume({"subPathExpr": "deep/$(NAME)"}, emptyDir={}))
+    assert (path / "deep/expanded").stat().st_mode == path.stat().st_mode
+    with pytest.raises(MissingReferenceError, match="missing value for UNSET"):
+        set_up(tmp_path, with_volume({"subPathExpr": "$(UNSET)"}, emptyDir={}))
     outside = tmp_path / "outside"
     outside.mkdir()
-    (path.parent.parent / "out").symlink_to(outside)
+    (path / "out").symlink_to(outside)
     with pytest.raises(MissingReferenceError, match="leads out"):
         set_up(tmp_path, with_volume({"subPath": "out/made"}, emptyDir={}))
     assert not list(outside.iterdir())
@@ -160,7 +161,7 @@ def test_a_sub_path_is_made_and_may_not_leave_the_volume(tmp_path: Path) -> None
         ({"configMap": {"name": "none"}}, 'configmap "none" not found'),
         (
             {"configMap": {"name": "settings", "items": [{"key": "z", "path": "z"}]}},
-            "ConfigMap default/settings has no key z",
+            "configmap references non-existent config key: z",
         ),
         (
             {"configMap": {"name": "settings", "items": [{"key": "a", "path": "../x"}]}},
@@ -187,7 +188,8 @@ def test_files_from_objects_are_mounted_read_only(tmp_path: Path) -> None:
     of = with_volume(configMap={"name": "settings"})
     made = volumes(tmp_path)
     made.set_up(of, SOURCES, FACTS)
-    assert made.mounts(of, of["spec"]["containers"][0], {})[0].readonly
+    with made.mounts(of, of["spec"]["containers"][0], {}) as (mount,):
+        assert mount.readonly
 
 
 def claimed(kind: str, source: Object) -> Sources:
@@ -322,3 +324,49 @@ def test_a_pod_can_mount_the_logs_of_its_node(tmp_path: Path) -> None:
     assert link.read_text() == "hello"
     logs.keep([])
     assert [list((mounted / folder).iterdir()) for folder in ("pods", "containers")] == [[], []]
+
+
+def test_a_sub_path_that_is_swapped_for_a_link_still_means_what_was_checked(tmp_path: Path) -> None:
+    path = set_up(tmp_path, with_volume(emptyDir={}))
+    of = with_volume({"subPath": "mine"}, emptyDir={})
+    with volumes(tmp_path).mounts(of, of["spec"]["containers"][0], {}) as (mount,):
+        if mount.host_path == str(path / "mine"):
+            pytest.skip("this user may not mount")
+        (path / "mine").rename(path / "moved")
+        (path / "mine").symlink_to("/etc")
+        assert (path / "moved").samefile(mount.host_path)
+    assert not (path / "moved").samefile(mount.host_path)
+
+
+def test_an_empty_directory_in_memory_is_made_once_and_given_back(tmp_path: Path) -> None:
+    of = with_volume(emptyDir={"medium": "Memory", "sizeLimit": "1Mi"})
+    path = set_up(tmp_path, of)
+    try:
+        (path / "data").write_text("kept")
+        assert (set_up(tmp_path, of) / "data").exists()
+        assert path.is_relative_to("/dev/shm") or shutil.disk_usage(path).total == 1 << 20
+    finally:
+        volumes(tmp_path).tear_down(UID)
+    assert not path.exists()
+
+
+@pytest.mark.parametrize(
+    ("volume", "name", "mode"),
+    [
+        ({"emptyDir": {}}, ".", 0o2777),
+        ({"secret": {"secretName": "login", "defaultMode": 0}}, "password", 0o440),
+        ({"persistentVolumeClaim": {"claimName": "c"}}, "old", 0o660),
+    ],
+)
+def test_fs_group_owns_the_files(tmp_path: Path, volume: Object, name: str, mode: int) -> None:
+    disk, outside = tmp_path / "disk", tmp_path / "outside"
+    disk.mkdir()
+    for file in (disk / "old", outside):
+        file.touch(0o600)
+    (disk / "link").symlink_to(outside)
+    of, group = with_volume(**volume), os.getgid() or 4321
+    of["spec"]["securityContext"] = {"fsGroup": group}
+    sources = Sources(SOURCES.objects, volumes=claimed("local", {"path": str(disk)}).volumes)
+    found = (set_up(tmp_path, of, sources) / name).stat()
+    assert (found.st_gid, found.st_mode & 0o7777) == (group, mode)
+    assert outside.stat().st_mode & 0o777 == 0o600

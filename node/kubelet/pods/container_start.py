@@ -1,0 +1,171 @@
+"""One start of one container: images, configuration, CreateContainer, StartContainer, postStart."""
+
+from functools import partial
+
+from podling.kube.client.transport import TransportError
+from podling.kube.objects import meta
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.containers import (
+    container_config,
+    environment,
+    linux_resources,
+    pod_dns,
+    references,
+    security_context,
+    unsupported_fields,
+)
+from podling.node.kubelet.containers.environment import EnvironmentInputs
+from podling.node.kubelet.containers.references import MissingReferenceError
+from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.planning import pod_spec, pod_status
+from podling.node.kubelet.planning.pod_plan import Start
+from podling.node.kubelet.planning.pod_view import PodView, Waiting
+from podling.node.kubelet.planning.start_failures import PULL_ERROR
+from podling.node.kubelet.pods.image_puller import ImagePullError
+from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
+from podling.node.kubelet.probes.prober import Target
+
+CONFIG_ERROR = "CreateContainerConfigError"
+POST_START_LIMIT = 600.0
+"""Seconds after which a postStart hook is given up."""
+
+
+class ContainerStart:
+    """Carries out a planned `Start` in the pod's newest sandbox."""
+
+    def __init__(self, tools: NodeTools, view: PodView, start: Start) -> None:
+        self._tools = tools
+        self._start = start
+        self._runtime = view.runtime
+        self._sandbox = view.runtime.sandboxes[0]
+        self._pod = tools.mountable(view.pod, self._sandbox.handler)
+        self._spec = pod_spec.container(self._pod, start.name) or {}
+        self._addresses = pod_status.pod_ips(view, tools.facts.host_ips)
+        self._sandbox_config = tools.sandbox_config(self._pod, self._sandbox.attempt)
+        self._event = partial(tools.event, self._pod, container=start.name)
+
+    async def run(self) -> None:
+        """Returns when the container is in the cache. Raises ActionFailedError, after an Event."""
+        tools, pod, handler = self._tools, self._pod, self._sandbox.handler
+        if fields := unsupported_fields.refused(pod, self._spec, tools.facts.lacking(handler)):
+            raise self._failed(CONFIG_ERROR, unsupported_fields.message(fields, handler))
+        try:
+            if self._start.replaces:
+                await tools.runtime.remove_container(self._start.replaces)
+            image = await self._pull(self._spec)
+            if problem := security_context.breaks_non_root(pod, self._spec, image):
+                raise self._failed(CONFIG_ERROR, problem)
+            variables = await self._environment()
+            with tools.volumes.mounts(pod, self._spec, variables) as mounts:
+                await self._complete(mounts)
+                container_id = await self._create(self._config(image, variables, mounts))
+                await self._run(container_id)
+            await self._post_start(container_id)
+        except (MissingReferenceError, ApiError, TransportError, OSError) as error:
+            raise self._failed(CONFIG_ERROR, str(error)) from None
+        finally:
+            await tools.refresh(self._sandbox.id)
+
+    async def _pull(self, spec: Object) -> cri.Image:
+        try:
+            return await self._tools.images.ensure(
+                self._pod, spec, self._sandbox_config, self._sandbox.handler, self._event
+            )
+        except ImagePullError as error:
+            raise ActionFailedError(Waiting(error.reason, str(error))) from None
+
+    async def _environment(self) -> dict[str, str]:
+        tools, pod = self._tools, self._pod
+        sources = references.Sources()
+        if wanted := list(references.of_environment(self._spec)):
+            sources = await tools.objects.read(meta.namespace(pod), wanted)
+        inputs = EnvironmentInputs(
+            sources,
+            tools.service_variables(pod),
+            tools.pod_facts(self._addresses),
+            partial(tools.volumes.read, pod),
+        )
+        return environment.build(pod, self._spec, inputs)
+
+    async def _complete(self, mounts: list[cri.Mount]) -> None:
+        """Add to the mounts of volumes what depends on the runtime."""
+        volumes = {volume["name"]: volume for volume in self._pod["spec"].get("volumes") or ()}
+        for entry, mount in zip(self._spec.get("volumeMounts") or (), mounts, strict=True):
+            if source := volumes[entry["name"]].get("image"):
+                wanted = {"image": source["reference"], "imagePullPolicy": source.get("pullPolicy")}
+                mount.image.image = (await self._pull(wanted)).id
+            recursive = entry.get("recursiveReadOnly", "Disabled")
+            mount.recursive_read_only = recursive != "Disabled" and any(
+                each["name"] == self._sandbox.handler
+                and each["features"]["recursiveReadOnlyMounts"]
+                for each in self._tools.facts.runtime_handlers
+            )
+            if recursive == "Enabled" and not mount.recursive_read_only:
+                raise MissingReferenceError(
+                    f'volume "{entry["name"]}" requested recursive read-only mode, but it is not '
+                    "supported by the runtime"
+                )
+
+    def _config(
+        self, image: cri.Image, variables: dict[str, str], mounts: list[cri.Mount]
+    ) -> cri.ContainerConfig:
+        tools, pod, spec, attempt = self._tools, self._pod, self._spec, self._start.attempt
+        config = container_config.container(pod, spec, attempt, variables, mounts)
+        linux_resources.add_to(config, pod, spec, tools.facts)
+        if tools.facts.mounts_files_at(self._sandbox.handler):
+            hosts = pod_dns.hosts_file(pod, self._addresses, tools.facts.dns)
+            config.mounts.extend(tools.messages.mount(pod, spec, attempt))
+            config.mounts.extend(tools.volumes.hosts_mount(pod, spec, hosts))
+            config.devices.extend(tools.volumes.devices(pod, spec))
+        context = config.linux.security_context
+        security_context.complete(context, image, tools.facts.seccomp_directory)
+        # An ephemeral container sees the processes of the container that it is to debug.
+        if name := spec.get("targetContainerName"):
+            target = self._runtime.newest(name)
+            if target is None or not target.running:
+                raise MissingReferenceError(f"unable to find target container {name}")
+            context.namespace_options.pid = cri.TARGET
+            context.namespace_options.target_id = target.id
+        return config
+
+    async def _create(self, config: cri.ContainerConfig) -> str:
+        tools, name = self._tools, self._start.name
+        tools.logs.make(self._pod, name)
+        try:
+            created = await tools.runtime.create_container(
+                self._sandbox.id, config, self._sandbox_config
+            )
+        except RuntimeCallError as error:
+            # A runtime that finds only now that an image is unusable puts the reason in front.
+            text = str(error).removeprefix(f"{PULL_ERROR}: ")
+            reason = "CreateContainerError" if text == str(error) else PULL_ERROR
+            raise self._failed(reason, text) from None
+        self._event(NORMAL, "Created", f"Created container: {name}")
+        tools.logs.link(self._pod, name, created, config.log_path)
+        return created
+
+    async def _run(self, container_id: str) -> None:
+        try:
+            await self._tools.runtime.start_container(container_id)
+        except RuntimeCallError as error:
+            raise self._failed("RunContainerError", str(error)) from None
+        self._event(NORMAL, "Started", f"Started container {self._start.name}")
+
+    async def _post_start(self, container_id: str) -> None:
+        hook = (self._spec.get("lifecycle") or {}).get("postStart")
+        if not hook:
+            return
+        target = Target(container_id, self._spec, next(iter(self._addresses), ""))
+        answer = await self._tools.prober.ask(hook, target, POST_START_LIMIT)
+        if answer.success or answer.responded:
+            return
+        self._event(WARNING, "FailedPostStartHook", f"PostStartHook failed: {answer.output}")
+        self._event(NORMAL, "Killing", "FailedPostStartHook")
+        await self._tools.runtime.stop_container(container_id, pod_spec.grace_period(self._pod))
+        raise ActionFailedError(Waiting("PostStartHookError", answer.output))
+
+    def _failed(self, reason: str, text: str) -> ActionFailedError:
+        self._event(WARNING, "Failed", f"Error: {text}")
+        return ActionFailedError(Waiting(reason, text))

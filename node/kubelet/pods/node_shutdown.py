@@ -1,0 +1,82 @@
+"""Graceful node shutdown: the pods are terminated in order before their machine goes down.
+
+Source: Kubernetes documentation, "Node Shutdowns".
+"""
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.node.kubelet.planning import static_pod
+from podling.node.kubelet.planning.admission import Rejection
+from podling.node.kubelet.planning.pod_view import Eviction
+from podling.node.kubelet.pods.pod_worker import WorkerSettings
+from podling.node.kubelet.pods.pod_workers import PodWorkers
+
+CRITICAL_PRIORITY = 2_000_000_000
+TERMINATED = "Pod was terminated in response to imminent node shutdown."
+REJECTED = Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
+MARGIN = 2.0
+"""Seconds for SIGKILL to work, and for the last statuses to be written."""
+
+
+@dataclass(frozen=True, slots=True)
+class ShutdownPolicy:
+    """Seconds for all pods, and the last part of those, which is for critical pods."""
+
+    grace_period: float = 30.0
+    critical_grace_period: float = 10.0
+
+
+class NodeShutdown:
+    """Is asked by what learns of a shutdown: systemd-logind, or a signal."""
+
+    def __init__(
+        self,
+        policy: ShutdownPolicy,
+        pods: PodWorkers,
+        settings: WorkerSettings,
+        changed: Callable[[], None],
+    ) -> None:
+        """`changed` is called when `under_way` has changed."""
+        self._policy = policy
+        self._pods = pods
+        self._admissions = settings.tools.admissions
+        self._status = settings.status
+        self._changed = changed
+
+    @property
+    def under_way(self) -> bool:
+        return self._admissions.refusal is REJECTED
+
+    async def run(self) -> None:
+        """Refuse new pods, terminate the ordinary ones, then the critical ones, and report it."""
+        self._admissions.refusal = REJECTED
+        self._changed()
+        critical = self._policy.critical_grace_period
+        ordinary = [pod for pod in self._pods.active() if not _is_critical(pod)]
+        await self._terminate(ordinary, self._policy.grace_period - critical)
+        await self._terminate(self._pods.active(), critical)
+        for _ in range(20):
+            if self._status.idle:
+                return
+            await asyncio.sleep(MARGIN / 20)
+
+    def cancel(self) -> None:
+        """The machine stays up after all: new pods are admitted again."""
+        self._admissions.refusal = None
+        self._changed()
+
+    async def _terminate(self, pods: list[Object], seconds: float) -> None:
+        eviction = Eviction("Terminated", TERMINATED, math.floor(seconds))
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds + MARGIN):
+                await asyncio.gather(*(self._pods.evict(meta.uid(pod), eviction) for pod in pods))
+
+
+def _is_critical(pod: Object) -> bool:
+    return static_pod.is_static(pod) or pod["spec"].get("priority", 0) >= CRITICAL_PRIORITY

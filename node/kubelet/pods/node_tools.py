@@ -1,0 +1,97 @@
+"""What the actions for all pods of a node share."""
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from podling.aiokit.clock import WallClock
+from podling.kube.objects.meta import Object
+from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.containers import (
+    container_config,
+    linux_resources,
+)
+from podling.node.kubelet.containers.downward import PodFacts
+from podling.node.kubelet.containers.node_facts import NodeFacts, Recorder
+from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
+from podling.node.kubelet.cri.runtime_events import RuntimeEvents
+from podling.node.kubelet.logs.log_directory import LogDirectory
+from podling.node.kubelet.logs.termination_messages import TerminationMessages
+from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning.pod_view import Waiting
+from podling.node.kubelet.pods.admissions import Admissions
+from podling.node.kubelet.pods.image_puller import ImagePuller
+from podling.node.kubelet.probes.prober import Prober
+from podling.node.kubelet.volumes.claimed_volumes import ClaimedVolumes
+from podling.node.kubelet.volumes.object_source import ObjectSource
+from podling.node.kubelet.volumes.pod_certificates import PodCertificates
+from podling.node.kubelet.volumes.pod_tokens import PodTokens
+from podling.node.kubelet.volumes.volumes import Volumes
+
+log = logging.getLogger(__name__)
+
+NORMAL = "Normal"
+WARNING = "Warning"
+
+
+class ActionFailedError(Exception):
+    """A step did not work; the pod waits and it is tried again."""
+
+    def __init__(self, waiting: Waiting) -> None:
+        super().__init__(f"{waiting.reason}: {waiting.message}")
+        self.waiting = waiting
+
+
+@dataclass(frozen=True, slots=True)
+class NodeTools:
+    """What the pods of a node share."""
+
+    runtime: RuntimeClient
+    events: RuntimeEvents
+    prober: Prober
+    volumes: Volumes
+    messages: TerminationMessages
+    images: ImagePuller
+    objects: ObjectSource
+    claims: ClaimedVolumes
+    tokens: Callable[[], PodTokens]
+    """Those of one more pod."""
+    certificates: Callable[[], PodCertificates]
+    admissions: Admissions
+    service_variables: Callable[[Object], dict[str, str]]
+    """The variables a pod gets about services."""
+    recorder: Recorder
+    facts: NodeFacts
+    clock: WallClock
+    logs: LogDirectory
+
+    def event(
+        self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""
+    ) -> None:
+        """Record an Event about the pod, or about one of its containers."""
+        path = pod_spec.field_path(pod, container) if container else ""
+        self.recorder.event(pod, kind, reason, message, field_path=path)
+
+    def sandbox_config(self, pod: Object, attempt: int) -> cri.PodSandboxConfig:
+        logs = str(self.logs.of(pod))
+        config = container_config.sandbox(pod, attempt, logs, self.facts.dns)
+        config.linux.resources.CopyFrom(linux_resources.of_sandbox(pod, self.facts))
+        return config
+
+    def mountable(self, pod: Object, handler: str = "") -> Object:
+        """The pod without what it got unasked, where the node cannot give it."""
+        if self.facts.hollow:
+            return pod_spec.without_volumes(pod)
+        mounts = self.facts.mounts_files_at(handler)
+        return pod if mounts else pod_spec.without_api_access(pod)
+
+    def pod_facts(self, pod_ips: tuple[str, ...]) -> PodFacts:
+        facts = self.facts
+        return PodFacts(pod_ips, facts.host_ips, facts.allocatable)
+
+    async def refresh(self, sandbox_id: str) -> None:
+        """See what a call did. A runtime that does not answer will be listed when it is back."""
+        try:
+            await self.events.refresh(sandbox_id)
+        except RuntimeCallError as error:
+            log.warning("cannot look at sandbox %s: %s", sandbox_id, error)

@@ -1,0 +1,113 @@
+"""Mounts that the kubelet makes on its node, and the removal of directories that may hold some."""
+
+import contextlib
+import ctypes
+import logging
+import os
+import re
+import shutil
+import tempfile
+from pathlib import Path
+
+log = logging.getLogger(__name__)
+
+MS_NOSUID, MS_NODEV, MS_BIND, MS_REC, MS_PRIVATE = 2, 4, 1 << 12, 1 << 14, 1 << 18
+MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
+SHARED_MEMORY = "/dev/shm"
+MEMORY = "memory"
+"""In a pod's directory: a link to its directory in SHARED_MEMORY, if it has one."""
+
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+def make_in_memory(path: Path, size: int, pod_directory: Path) -> None:
+    """Make `path` an empty directory in memory: a tmpfs of `size` bytes (0: the kernel's default).
+
+    Who may not mount gets a link into /dev/shm, whose size only eviction limits. Raises OSError.
+    """
+    if path.is_symlink():  # from before the machine was restarted
+        path.unlink()
+    path.mkdir(parents=True, exist_ok=True)
+    try:
+        _mount("tmpfs", path, MS_NOSUID | MS_NODEV, f"size={size}" if size else "")
+    except PermissionError:
+        shared = pod_directory / MEMORY
+        if not _is_own(shared):
+            shared.unlink(missing_ok=True)
+            shared.symlink_to(tempfile.mkdtemp(prefix="podling-", dir=SHARED_MEMORY))
+        (shared / path.name).mkdir(exist_ok=True)
+        path.rmdir()
+        path.symlink_to(shared.readlink() / path.name)
+
+
+def is_in_memory(path: Path, pod_directory: Path) -> bool:
+    """Whether what `make_in_memory` made is still there."""
+    return path.is_mount() or (
+        path.is_symlink() and path.exists() and _is_own(pod_directory / MEMORY)
+    )
+
+
+def bind(descriptor: int, target: Path) -> None:
+    """Mount the very file or directory that is open at `target`. Raises OSError."""
+    _mount(f"/proc/self/fd/{descriptor}", target, MS_BIND)
+
+
+def unmount(target: Path) -> None:
+    """Raises OSError."""
+    # Unmounting what lies below it must not propagate to where that came from.
+    _mount("", target, MS_PRIVATE | MS_REC)
+    _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), target)
+
+
+def release(pod_directory: Path) -> bool:
+    """Give back the mounts and the memory of a pod's volumes; whether no mount is left."""
+    shared = pod_directory / MEMORY
+    if _is_own(shared):
+        remove_tree(shared.readlink())
+    try:
+        while found := _mounts_below(pod_directory.resolve()):
+            unmount(min(found))
+    except OSError as error:
+        log.error("cannot unmount a volume: %s", error)
+        return False
+    return True
+
+
+def remove_tree(path: Path) -> None:
+    """As `rm -rf`, also of directories that their owner made read-only."""
+    shutil.rmtree(path, ignore_errors=True)
+    if not path.exists():
+        return
+    for parent, directories, _ in os.walk(path):
+        for directory in (Path(parent, name) for name in directories):
+            with contextlib.suppress(OSError):
+                if not directory.is_symlink():
+                    directory.chmod(0o700)
+    shutil.rmtree(path, ignore_errors=True)
+
+
+def _is_own(link: Path) -> bool:
+    """After a restart of the machine, any user can take a name in /dev/shm."""
+    try:
+        return link.readlink().lstat().st_uid == os.geteuid()
+    except OSError:
+        return False
+
+
+def _mounts_below(directory: Path) -> list[Path]:
+    prefix = bytes(directory) + b"/"
+    escaped = (line.split()[4] for line in Path("/proc/self/mountinfo").read_bytes().splitlines())
+    points = (re.sub(rb"\\(\d{3})", lambda code: bytes([int(code[1], 8)]), one) for one in escaped)
+    return [Path(os.fsdecode(point)) for point in points if point.startswith(prefix)]
+
+
+def _mount(source: str, target: Path, flags: int, options: str = "") -> None:
+    """The kernel ignores the type of a bind mount and of a change of propagation."""
+    arguments = source.encode(), bytes(target), b"tmpfs", ctypes.c_ulong(flags), options.encode()
+    _check(_libc.mount(*arguments), target)
+
+
+def _check(result: int, path: Path) -> None:
+    if result != 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number), str(path))

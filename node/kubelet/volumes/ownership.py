@@ -1,0 +1,47 @@
+"""`fsGroup`: gives the files of a volume to a group that all containers of the pod are in.
+
+Where this user may not give files away they stay its own; the pod's Event FieldsNotApplied says so.
+Source: the API reference of PodSecurityContext.
+"""
+
+import contextlib
+import os
+import stat
+from pathlib import Path
+
+from podling.kube.objects.meta import Object
+from podling.node.kubelet.volumes.sub_paths import path_of
+
+READ, READ_WRITE = 0o440, 0o660
+DIRECTORY = 0o110 | stat.S_ISGID
+
+
+def apply(directory: Path, pod: Object, permissions: int = READ_WRITE) -> None:
+    """Give everything in `directory` the pod's fsGroup, if it has one, and add `permissions`."""
+    context = pod["spec"].get("securityContext") or {}
+    group = context.get("fsGroup")
+    if group is None:
+        return
+    directory, wanted = directory.resolve(), permissions | DIRECTORY
+    root = directory.stat()
+    matches = root.st_gid == group and root.st_mode & wanted == wanted
+    if matches and context.get("fsGroupChangePolicy") == "OnRootMismatch":
+        return
+    # The root comes last: it says that all is done.
+    for _, _, files, parent in os.fwalk(directory, topdown=False):
+        for name in (*files, "."):
+            with contextlib.suppress(OSError):
+                _change(name, parent, group, permissions)
+
+
+def _change(name: str, parent: int, group: int, permissions: int) -> None:
+    """Never through a link: another pod may be writing to the volume."""
+    descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)
+    try:
+        mode = os.fstat(descriptor).st_mode
+        if not stat.S_ISLNK(mode):
+            os.chown(path_of(descriptor), -1, group)
+            added = permissions | (DIRECTORY if stat.S_ISDIR(mode) else 0)
+            path_of(descriptor).chmod(stat.S_IMODE(mode) | added)
+    finally:
+        os.close(descriptor)
