@@ -6,7 +6,7 @@ The container runtime interface, `runtime.v1`, as far as Podling's node speaks i
 Wire-compatible with Kubernetes' CRI API v1 (service names, message names, field numbers), so
 that Podling's kubelet can drive containerd or CRI-O, and crictl or a real kubelet can drive
 Podling's runtime. Fields that only Windows needs are reserved under their upstream numbers, and
-calls that are absent here (list streams, checkpoints, metric descriptors) answer UNIMPLEMENTED,
+calls that are absent here (list streams, checkpoints) answer UNIMPLEMENTED,
 as gRPC does for every unknown method. Comments give Podling's meaning of a field.
 
 All times are nanoseconds since the Unix epoch unless a comment says otherwise.
@@ -317,6 +317,21 @@ CONTAINER_STARTED_EVENT: ContainerEventType.ValueType  # 1
 CONTAINER_STOPPED_EVENT: ContainerEventType.ValueType  # 2
 CONTAINER_DELETED_EVENT: ContainerEventType.ValueType  # 3
 Global___ContainerEventType: typing_extensions.TypeAlias = ContainerEventType
+
+class _MetricType:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _MetricTypeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_MetricType.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    COUNTER: _MetricType.ValueType  # 0
+    GAUGE: _MetricType.ValueType  # 1
+
+class MetricType(_MetricType, metaclass=_MetricTypeEnumTypeWrapper): ...
+
+COUNTER: MetricType.ValueType  # 0
+GAUGE: MetricType.ValueType  # 1
+Global___MetricType: typing_extensions.TypeAlias = MetricType
 
 @typing.final
 class Int64Value(google.protobuf.message.Message):
@@ -4030,3 +4045,167 @@ class ImageFsInfoResponse(google.protobuf.message.Message):
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
 
 Global___ImageFsInfoResponse: typing_extensions.TypeAlias = ImageFsInfoResponse
+
+@typing.final
+class ListMetricDescriptorsRequest(google.protobuf.message.Message):
+    """metrics, which a kubelet serves as /metrics/cadvisor"""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+Global___ListMetricDescriptorsRequest: typing_extensions.TypeAlias = ListMetricDescriptorsRequest
+
+@typing.final
+class ListMetricDescriptorsResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    DESCRIPTORS_FIELD_NUMBER: builtins.int
+    @property
+    def descriptors(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[Global___MetricDescriptor]: ...
+    def __init__(
+        self,
+        *,
+        descriptors: collections.abc.Iterable[Global___MetricDescriptor] | None = ...,
+    ) -> None: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["descriptors", b"descriptors"]
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+
+Global___ListMetricDescriptorsResponse: typing_extensions.TypeAlias = ListMetricDescriptorsResponse
+
+@typing.final
+class MetricDescriptor(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    HELP_FIELD_NUMBER: builtins.int
+    LABEL_KEYS_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    help: builtins.str
+    @property
+    def label_keys(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]: ...
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        help: builtins.str = ...,
+        label_keys: collections.abc.Iterable[builtins.str] | None = ...,
+    ) -> None: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["help", b"help", "label_keys", b"label_keys", "name", b"name"]
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+
+Global___MetricDescriptor: typing_extensions.TypeAlias = MetricDescriptor
+
+@typing.final
+class ListPodSandboxMetricsRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+Global___ListPodSandboxMetricsRequest: typing_extensions.TypeAlias = ListPodSandboxMetricsRequest
+
+@typing.final
+class ListPodSandboxMetricsResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    POD_METRICS_FIELD_NUMBER: builtins.int
+    @property
+    def pod_metrics(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[Global___PodSandboxMetrics]: ...
+    def __init__(
+        self,
+        *,
+        pod_metrics: collections.abc.Iterable[Global___PodSandboxMetrics] | None = ...,
+    ) -> None: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["pod_metrics", b"pod_metrics"]
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+
+Global___ListPodSandboxMetricsResponse: typing_extensions.TypeAlias = ListPodSandboxMetricsResponse
+
+@typing.final
+class PodSandboxMetrics(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    POD_SANDBOX_ID_FIELD_NUMBER: builtins.int
+    METRICS_FIELD_NUMBER: builtins.int
+    CONTAINER_METRICS_FIELD_NUMBER: builtins.int
+    pod_sandbox_id: builtins.str
+    @property
+    def metrics(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[Global___Metric]: ...
+    @property
+    def container_metrics(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[Global___ContainerMetrics]: ...
+    def __init__(
+        self,
+        *,
+        pod_sandbox_id: builtins.str = ...,
+        metrics: collections.abc.Iterable[Global___Metric] | None = ...,
+        container_metrics: collections.abc.Iterable[Global___ContainerMetrics] | None = ...,
+    ) -> None: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["container_metrics", b"container_metrics", "metrics", b"metrics", "pod_sandbox_id", b"pod_sandbox_id"]
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+
+Global___PodSandboxMetrics: typing_extensions.TypeAlias = PodSandboxMetrics
+
+@typing.final
+class ContainerMetrics(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    CONTAINER_ID_FIELD_NUMBER: builtins.int
+    METRICS_FIELD_NUMBER: builtins.int
+    container_id: builtins.str
+    @property
+    def metrics(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[Global___Metric]: ...
+    def __init__(
+        self,
+        *,
+        container_id: builtins.str = ...,
+        metrics: collections.abc.Iterable[Global___Metric] | None = ...,
+    ) -> None: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["container_id", b"container_id", "metrics", b"metrics"]
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+
+Global___ContainerMetrics: typing_extensions.TypeAlias = ContainerMetrics
+
+@typing.final
+class Metric(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    TIMESTAMP_FIELD_NUMBER: builtins.int
+    METRIC_TYPE_FIELD_NUMBER: builtins.int
+    LABEL_VALUES_FIELD_NUMBER: builtins.int
+    VALUE_FIELD_NUMBER: builtins.int
+    FRACTION_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    timestamp: builtins.int
+    """0: measured for this call."""
+    metric_type: Global___MetricType.ValueType
+    fraction: builtins.float
+    """Podling's addition, which other clients skip: the part after the decimal point. Rates of CPU
+    time in whole seconds would be useless.
+    """
+    @property
+    def label_values(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """In the order of the descriptor's keys."""
+
+    @property
+    def value(self) -> Global___UInt64Value: ...
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        timestamp: builtins.int = ...,
+        metric_type: Global___MetricType.ValueType = ...,
+        label_values: collections.abc.Iterable[builtins.str] | None = ...,
+        value: Global___UInt64Value | None = ...,
+        fraction: builtins.float = ...,
+    ) -> None: ...
+    _HasFieldArgType: typing_extensions.TypeAlias = typing.Literal["value", b"value"]
+    def HasField(self, field_name: _HasFieldArgType) -> builtins.bool: ...
+    _ClearFieldArgType: typing_extensions.TypeAlias = typing.Literal["fraction", b"fraction", "label_values", b"label_values", "metric_type", b"metric_type", "name", b"name", "timestamp", b"timestamp", "value", b"value"]
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+
+Global___Metric: typing_extensions.TypeAlias = Metric

@@ -164,6 +164,16 @@ class RuntimeServiceStub(object):
                 request_serializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxStatsRequest.SerializeToString,
                 response_deserializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxStatsResponse.FromString,
                 _registered_method=True)
+        self.ListMetricDescriptors = channel.unary_unary(
+                '/runtime.v1.RuntimeService/ListMetricDescriptors',
+                request_serializer=podling_dot_node_dot_cripb_dot_api__pb2.ListMetricDescriptorsRequest.SerializeToString,
+                response_deserializer=podling_dot_node_dot_cripb_dot_api__pb2.ListMetricDescriptorsResponse.FromString,
+                _registered_method=True)
+        self.ListPodSandboxMetrics = channel.unary_unary(
+                '/runtime.v1.RuntimeService/ListPodSandboxMetrics',
+                request_serializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxMetricsRequest.SerializeToString,
+                response_deserializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxMetricsResponse.FromString,
+                _registered_method=True)
         self.GetContainerEvents = channel.unary_stream(
                 '/runtime.v1.RuntimeService/GetContainerEvents',
                 request_serializer=podling_dot_node_dot_cripb_dot_api__pb2.GetEventsRequest.SerializeToString,
@@ -336,6 +346,18 @@ class RuntimeServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListMetricDescriptors(self, request, context):
+        """Missing associated documentation comment in .proto file."""
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListPodSandboxMetrics(self, request, context):
+        """Missing associated documentation comment in .proto file."""
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def GetContainerEvents(self, request, context):
         """Every change of a container's state from now on. A reader that connects lists first-hand state
         afterwards, so that nothing falls between.
@@ -476,6 +498,16 @@ def add_RuntimeServiceServicer_to_server(servicer, server):
                     servicer.ListPodSandboxStats,
                     request_deserializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxStatsRequest.FromString,
                     response_serializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxStatsResponse.SerializeToString,
+            ),
+            'ListMetricDescriptors': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListMetricDescriptors,
+                    request_deserializer=podling_dot_node_dot_cripb_dot_api__pb2.ListMetricDescriptorsRequest.FromString,
+                    response_serializer=podling_dot_node_dot_cripb_dot_api__pb2.ListMetricDescriptorsResponse.SerializeToString,
+            ),
+            'ListPodSandboxMetrics': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListPodSandboxMetrics,
+                    request_deserializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxMetricsRequest.FromString,
+                    response_serializer=podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxMetricsResponse.SerializeToString,
             ),
             'GetContainerEvents': grpc.unary_stream_rpc_method_handler(
                     servicer.GetContainerEvents,
@@ -1185,6 +1217,60 @@ class RuntimeService(object):
             '/runtime.v1.RuntimeService/ListPodSandboxStats',
             podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxStatsRequest.SerializeToString,
             podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxStatsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListMetricDescriptors(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/runtime.v1.RuntimeService/ListMetricDescriptors',
+            podling_dot_node_dot_cripb_dot_api__pb2.ListMetricDescriptorsRequest.SerializeToString,
+            podling_dot_node_dot_cripb_dot_api__pb2.ListMetricDescriptorsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListPodSandboxMetrics(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/runtime.v1.RuntimeService/ListPodSandboxMetrics',
+            podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxMetricsRequest.SerializeToString,
+            podling_dot_node_dot_cripb_dot_api__pb2.ListPodSandboxMetricsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -6,7 +6,7 @@ The container runtime interface, `runtime.v1`, as far as Podling's node speaks i
 Wire-compatible with Kubernetes' CRI API v1 (service names, message names, field numbers), so
 that Podling's kubelet can drive containerd or CRI-O, and crictl or a real kubelet can drive
 Podling's runtime. Fields that only Windows needs are reserved under their upstream numbers, and
-calls that are absent here (list streams, checkpoints, metric descriptors) answer UNIMPLEMENTED,
+calls that are absent here (list streams, checkpoints) answer UNIMPLEMENTED,
 as gRPC does for every unknown method. Comments give Podling's meaning of a field.
 
 All times are nanoseconds since the Unix epoch unless a comment says otherwise.
@@ -57,6 +57,8 @@ class RuntimeServiceStub:
     ListContainerStats: grpc.aio.UnaryUnaryMultiCallable[podling.node.cripb.api_pb2.ListContainerStatsRequest, podling.node.cripb.api_pb2.ListContainerStatsResponse]
     PodSandboxStats: grpc.aio.UnaryUnaryMultiCallable[podling.node.cripb.api_pb2.PodSandboxStatsRequest, podling.node.cripb.api_pb2.PodSandboxStatsResponse]
     ListPodSandboxStats: grpc.aio.UnaryUnaryMultiCallable[podling.node.cripb.api_pb2.ListPodSandboxStatsRequest, podling.node.cripb.api_pb2.ListPodSandboxStatsResponse]
+    ListMetricDescriptors: grpc.aio.UnaryUnaryMultiCallable[podling.node.cripb.api_pb2.ListMetricDescriptorsRequest, podling.node.cripb.api_pb2.ListMetricDescriptorsResponse]
+    ListPodSandboxMetrics: grpc.aio.UnaryUnaryMultiCallable[podling.node.cripb.api_pb2.ListPodSandboxMetricsRequest, podling.node.cripb.api_pb2.ListPodSandboxMetricsResponse]
     GetContainerEvents: grpc.aio.UnaryStreamMultiCallable[podling.node.cripb.api_pb2.GetEventsRequest, podling.node.cripb.api_pb2.ContainerEventResponse]
     """Every change of a container's state from now on. A reader that connects lists first-hand state
     afterwards, so that nothing falls between.
@@ -250,6 +252,20 @@ class RuntimeServiceServicer(metaclass=abc.ABCMeta):
         request: podling.node.cripb.api_pb2.ListPodSandboxStatsRequest,
         context: grpc.aio.ServicerContext[podling.node.cripb.api_pb2.ListPodSandboxStatsRequest, collections.abc.Awaitable[podling.node.cripb.api_pb2.ListPodSandboxStatsResponse]],
     ) -> collections.abc.Awaitable[podling.node.cripb.api_pb2.ListPodSandboxStatsResponse]: ...
+
+    @abc.abstractmethod
+    def ListMetricDescriptors(
+        self,
+        request: podling.node.cripb.api_pb2.ListMetricDescriptorsRequest,
+        context: grpc.aio.ServicerContext[podling.node.cripb.api_pb2.ListMetricDescriptorsRequest, collections.abc.Awaitable[podling.node.cripb.api_pb2.ListMetricDescriptorsResponse]],
+    ) -> collections.abc.Awaitable[podling.node.cripb.api_pb2.ListMetricDescriptorsResponse]: ...
+
+    @abc.abstractmethod
+    def ListPodSandboxMetrics(
+        self,
+        request: podling.node.cripb.api_pb2.ListPodSandboxMetricsRequest,
+        context: grpc.aio.ServicerContext[podling.node.cripb.api_pb2.ListPodSandboxMetricsRequest, collections.abc.Awaitable[podling.node.cripb.api_pb2.ListPodSandboxMetricsResponse]],
+    ) -> collections.abc.Awaitable[podling.node.cripb.api_pb2.ListPodSandboxMetricsResponse]: ...
 
     @abc.abstractmethod
     def GetContainerEvents(

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import grpc.aio
 
+from podling.node.kubelet.eviction.thresholds import EvictionPolicy
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from podling.node.kubelet.planning.restart_policy import DelayRange
@@ -53,6 +54,7 @@ class KubeletConfig:
     """Amounts that replace those of the machine, such as `cpu: "4"`."""
     hidden_directory: Path | None = None
     """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
+    eviction: EvictionPolicy = field(default_factory=EvictionPolicy)
     max_pods: int = 110
     pod_pids_limit: int = 4096
     """Processes and threads of one pod; -1, upstream's default: no limit."""

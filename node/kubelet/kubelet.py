@@ -34,7 +34,7 @@ from podling.node.kubelet.containers.pod_dns import DnsDefaults
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
-from podling.node.kubelet.cri.usage_meter import UsageMeter
+from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.hollow import HollowLogDirectory, HollowProber
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
@@ -55,6 +55,7 @@ from podling.node.kubelet.registration import machine, node_object
 from podling.node.kubelet.registration.node_lease import NodeLease
 from podling.node.kubelet.registration.node_object import READY, NodeReport, Readiness
 from podling.node.kubelet.registration.node_status import NodeStatus
+from podling.node.kubelet.stats.stats_provider import StatsProvider
 from podling.node.kubelet.streaming.stream_handlers import StreamHandlers
 from podling.node.kubelet.streaming.stream_requests import StreamRequests
 from podling.node.kubelet.token_access import TokenAccess
@@ -116,11 +117,9 @@ class Kubelet:
         self._runtime_version = ""
         self._services = informers.informer(kinds.SERVICE)
         self._services.add_index(BY_NAMESPACE, _by_namespace)
-
         self._own_node = informers.informer(
             kinds.NODE, field_selector=f"metadata.name={config.node_name}"
         )
-
         self._runtime = RuntimeClient(config.runtime_socket, clock)
         self._cache = RuntimeCache()
         self._events = self._runtime_events()
@@ -134,11 +133,15 @@ class Kubelet:
         )
         settings = self._worker_settings()
         self._pods = PodWorkers(self._bound, settings)
+        self._stats = StatsProvider(config, settings, self._pods.active)
         self._logs = ContainerLogs(self._pods.pod, self._cache, clock)
         self._api = self._node_api(metrics)
         self._node = self._node_status()
         self._lease = self._node_lease()
         self._images = ImageCollector(config.image_gc, self._runtime, self._cache, clock)
+        self._evictions = EvictionManager(
+            config, self._pods, self._stats, self._images, self._recorder
+        )
         self.shutdown = NodeShutdown(config.shutdown, self._pods, settings, self._node.changed)
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
@@ -195,6 +198,8 @@ class Kubelet:
         await self._bring_network_up()
         await self._services.wait_synced()
         await self._pods.start()
+        if not self._config.hollow:
+            self._tasks.spawn(self._evictions.run(self._node.changed), name="evictions")
         self._is_ready()
         self._report_weak_isolation()
         self.ready.set()
@@ -308,6 +313,7 @@ class Kubelet:
             runtime=self._runtime_version,
             version=self._config.version,
             readiness=SHUTTING_DOWN if self.shutdown.under_way else self._readiness,
+            pressure=self._evictions.conditions,
             runtime_handlers=self._facts.runtime_handlers,
             isolation_level=self._facts.default_level,
         )
@@ -402,9 +408,8 @@ class Kubelet:
             port=self._config.port,
         )
         streams = StreamHandlers(StreamRequests(self._pods.pod, self._cache, self._runtime))
-        meter = UsageMeter(self._config.node_name, self._runtime, self._clock)
         tokens = TokenAccess(self._client, self._config.node_name)
-        return NodeApi(config, self._logs, streams, self._pods.pods, meter, tokens, metrics)
+        return NodeApi(config, self._logs, streams, self._pods.pods, self._stats, tokens, metrics)
 
 
 def _by_namespace(service: Object) -> list[str]:

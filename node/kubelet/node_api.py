@@ -6,6 +6,7 @@
     GET /stats/summary    what the node and its pods use
     GET /metrics    what this process counts, for Prometheus
     GET /metrics/resource    what the node and its pods use, for Prometheus
+    GET /metrics/cadvisor    the same in detail, under cAdvisor's names
     GET /healthz    ok
 
 Who asks has a client certificate of the group `system:masters`, as the API server has, or a token
@@ -25,10 +26,9 @@ from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
 
 from podling.kube.objects.meta import Object
-from podling.node.kubelet import resource_metrics
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
-from podling.node.kubelet.cri.usage_meter import UsageMeter
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
+from podling.node.kubelet.stats.stats_provider import StatsProvider
 from podling.node.kubelet.streaming.stream_handlers import StreamHandlers
 from podling.node.kubelet.token_access import TokenAccess
 
@@ -61,7 +61,7 @@ class NodeApi:
         logs: ContainerLogs,
         streams: StreamHandlers,
         pods: Callable[[], list[Object]],
-        usage: UsageMeter,
+        stats: StatsProvider,
         tokens: TokenAccess,
         metrics: CollectorRegistry | None = None,
     ) -> None:
@@ -70,7 +70,7 @@ class NodeApi:
         self._logs = logs
         self._streams = streams
         self._pods = pods
-        self._usage = usage
+        self._stats = stats
         self._tokens = tokens
         self._registry = metrics or CollectorRegistry()
         desired = Gauge(
@@ -88,7 +88,7 @@ class NodeApi:
         app.router.add_get("/pods", self._list_pods)
         app.router.add_get("/stats/summary", self._stats_summary)
         app.router.add_get("/metrics", self._metrics)
-        app.router.add_get("/metrics/resource", self._resource_metrics)
+        app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
         app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
         self._streams.add_to(app.router)
         self._runner = web.AppRunner(
@@ -139,20 +139,22 @@ class NodeApi:
 
     async def _stats_summary(self, request: web.Request) -> web.Response:
         try:
-            body = await self._usage.summary()
+            body = await self._stats.summary()
         except RuntimeCallError as error:
-            return web.Response(status=500, text=f"the runtime does not say: {error}")
+            return web.Response(status=500, text=f"cannot get statistics: {error}")
         return web.Response(body=orjson.dumps(body), content_type="application/json")
 
     async def _metrics(self, request: web.Request) -> web.Response:
         body = generate_latest(self._registry)
         return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
-    async def _resource_metrics(self, request: web.Request) -> web.Response:
+    async def _usage_metrics(self, request: web.Request) -> web.Response:
+        detailed = request.match_info["kind"] == "cadvisor"
+        render = self._stats.cadvisor_metrics if detailed else self._stats.resource_metrics
         try:
-            body = resource_metrics.text(await self._usage.summary())
+            body = (await render()).encode()
         except RuntimeCallError as error:
-            return web.Response(status=500, text=f"the runtime does not say: {error}")
+            return web.Response(status=500, text=f"cannot get statistics: {error}")
         return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
     async def _container_logs(self, request: web.Request) -> web.StreamResponse:

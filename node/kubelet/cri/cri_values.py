@@ -7,7 +7,6 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import container_config, linux_resources
 from podling.node.kubelet.cri.runtime_cache import Snapshot
 from podling.node.kubelet.planning.runtime_status import Container, ContainerState, Sandbox
-from podling.node.kubelet.planning.usage import PodUsage, Usage
 
 _STATES = {
     cri.CONTAINER_CREATED: ContainerState.CREATED,
@@ -30,19 +29,18 @@ def snapshot(
     )
 
 
-def pod_usage(stats: cri.PodSandboxStats) -> PodUsage:
-    metadata = stats.attributes.metadata
-    return PodUsage(
-        metadata.namespace,
-        metadata.name,
-        metadata.uid,
-        {
-            (each.attributes.metadata.name, each.attributes.id): Usage(
-                each.cpu.usage_core_nano_seconds.value, each.memory.working_set_bytes.value
-            )
-            for each in stats.linux.containers
-        },
-    )
+def by_pod(containers: Iterable[cri.ContainerStats]) -> list[cri.PodSandboxStats]:
+    """Statistics of sandboxes that have only those of their containers."""
+    pods: dict[str, cri.PodSandboxStats] = {}
+    for stats in containers:
+        labels = stats.attributes.labels
+        pod = pods.setdefault(labels[container_config.POD_UID], cri.PodSandboxStats())
+        pod.attributes.metadata.uid = labels[container_config.POD_UID]
+        pod.attributes.metadata.name = labels[container_config.POD_NAME]
+        pod.attributes.metadata.namespace = labels[container_config.POD_NAMESPACE]
+        if stats.HasField("cpu"):  # It runs.
+            pod.linux.containers.append(stats)
+    return list(pods.values())
 
 
 def sandbox(status: cri.PodSandboxStatus) -> Sandbox:

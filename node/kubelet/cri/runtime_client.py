@@ -19,7 +19,6 @@ from podling.node.cripb import api_pb2_grpc
 from podling.node.images.logins import Credentials
 from podling.node.kubelet.cri import cri_values
 from podling.node.kubelet.cri.runtime_cache import Snapshot
-from podling.node.kubelet.planning.usage import PodUsage
 
 CRI_VERSION = "v1"
 MAX_MESSAGE = 32 * 1024 * 1024
@@ -328,13 +327,30 @@ class RuntimeClient:
         )
         return answer.url
 
-    async def pod_usage(self) -> list[PodUsage]:
-        """What each running pod has used so far."""
-        request = cri.ListPodSandboxStatsRequest()
-        answer = await _checked(
-            "ListPodSandboxStats", self._runtime.ListPodSandboxStats(request, timeout=self._timeout)
+    async def pod_stats(self, labels: dict[str, str]) -> list[cri.PodSandboxStats]:
+        """What the running pods with these labels have used so far."""
+        pods = cri.ListPodSandboxStatsRequest(
+            filter=cri.PodSandboxStatsFilter(label_selector=labels)
         )
-        return [cri_values.pod_usage(stats) for stats in answer.stats]
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            if found := (
+                await self._runtime.ListPodSandboxStats(pods, timeout=self._timeout)
+            ).stats:
+                return list(found)
+        # containerd has none of a sandbox that was given no parent cgroup.
+        request = cri.ListContainerStatsRequest(
+            filter=cri.ContainerStatsFilter(label_selector=labels)
+        )
+        call = self._runtime.ListContainerStats(request, timeout=self._timeout)
+        return cri_values.by_pod((await _checked("ListContainerStats", call)).stats)
+
+    async def metrics(self) -> tuple[list[cri.MetricDescriptor], list[cri.PodSandboxMetrics]]:
+        """The runtime's own metrics, and what they mean."""
+        stub, timeout = self._runtime, self._timeout
+        names = stub.ListMetricDescriptors(cri.ListMetricDescriptorsRequest(), timeout=timeout)
+        descriptors = list((await _checked("ListMetricDescriptors", names)).descriptors)
+        values = stub.ListPodSandboxMetrics(cri.ListPodSandboxMetricsRequest(), timeout=timeout)
+        return descriptors, list((await _checked("ListPodSandboxMetrics", values)).pod_metrics)
 
     async def events(self, connected: Callable[[], None]) -> AsyncGenerator[RuntimeEvent, None]:
         """What happens after `connected` is called; RuntimeCallError when the runtime goes away."""

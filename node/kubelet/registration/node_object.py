@@ -10,6 +10,21 @@ from dataclasses import dataclass
 from podling.kube.objects import conditions, timestamps
 from podling.kube.objects.meta import Object
 
+PRESSURES = {
+    "MemoryPressure": (
+        ("KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
+        ("KubeletHasInsufficientMemory", "kubelet has insufficient memory available"),
+    ),
+    "DiskPressure": (
+        ("KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
+        ("KubeletHasDiskPressure", "kubelet has disk pressure"),
+    ),
+    "PIDPressure": (
+        ("KubeletHasSufficientPID", "kubelet has sufficient PID available"),
+        ("KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
+    ),
+}
+"""Reason and message of each condition, when it is false and when it is true."""
 HOSTNAME_LABEL = "kubernetes.io/hostname"
 ISOLATION_LABEL = "podling.io/isolation"
 
@@ -59,6 +74,8 @@ class NodeReport:
     """`name://version`."""
     version: str
     readiness: Readiness
+    pressure: frozenset[str] = frozenset()
+    """The conditions of PRESSURES that are true."""
     runtime_handlers: Sequence[Object] = ()
     isolation_level: str = ""
     """Of pods without a RuntimeClass; empty if the runtime has no levels."""
@@ -100,7 +117,7 @@ def status(report: NodeReport, previous: Object, now: float) -> Object:
         "capacity": dict(report.capacity),
         "allocatable": dict(report.allocatable),
         "addresses": [*addresses, {"type": "Hostname", "address": report.name}],
-        "conditions": _conditions(report.readiness, previous, now),
+        "conditions": _conditions(report, previous, now),
         "nodeInfo": {
             "architecture": machine.architecture,
             "bootID": machine.boot_id,
@@ -121,19 +138,17 @@ def status(report: NodeReport, previous: Object, now: float) -> Object:
     return found
 
 
-def _conditions(readiness: Readiness, previous: Object, now: float) -> list[Object]:
+def _conditions(report: NodeReport, previous: Object, now: float) -> list[Object]:
     found: list[Object] = list(previous.get("conditions") or [])
-    for kind, reason, message in (
-        ("MemoryPressure", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
-        ("DiskPressure", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
-        ("PIDPressure", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
-    ):
-        found = conditions.set_condition(found, kind, "False", reason, message, now)
+    for kind, texts in PRESSURES.items():
+        holds = kind in report.pressure
+        found = conditions.set_condition(found, kind, str(holds), *texts[holds], now)
+    readiness = report.readiness
     ready = "True" if readiness.ready else "False"
     found = conditions.set_condition(
         found, "Ready", ready, readiness.reason, readiness.message, now
     )
-    ours = {"MemoryPressure", "DiskPressure", "PIDPressure", "Ready"}
+    ours = {*PRESSURES, "Ready"}
     stamp = timestamps.format_time(now)
     return [
         {**entry, "lastHeartbeatTime": stamp} if entry["type"] in ours else entry for entry in found

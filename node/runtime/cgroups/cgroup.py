@@ -55,7 +55,8 @@ class Cgroup:
 
     def enable_controllers(self) -> None:
         """For its children, in v2. Raises OSError, EBUSY if it holds processes itself."""
-        self.write("cgroup.subtree_control", " ".join(f"+{name}" for name in self.controllers))
+        names = self.directories.keys() - {CORE}
+        self.write("cgroup.subtree_control", " ".join(f"+{name}" for name in names))
 
     def update(self, limits: Limits) -> None:
         """Raises OSError, in v1 also if more memory is in use than the new limit."""

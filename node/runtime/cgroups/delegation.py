@@ -95,7 +95,7 @@ def _is_delegated(directory: str) -> bool:
 
 def _with_controllers(directory: str) -> Cgroup:
     available = Path(directory, "cgroup.controllers").read_text().split()
-    parent = Cgroup({key: directory for key in (CORE, *CONTROLLERS) if key in (CORE, *available)})
+    parent = Cgroup(dict.fromkeys({CORE} | {*CONTROLLERS, "io"} & {*available}, directory))
     # The machine's root cgroup, which has no type, may keep its processes.
     if parent.controllers and parent.read("cgroup.type"):
         Path(directory, LEAF).mkdir(exist_ok=True)

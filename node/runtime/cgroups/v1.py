@@ -39,12 +39,12 @@ def usage(read: Callable[[str], str]) -> Usage:
         inactive_file=memory.get("total_inactive_file", 0),
         rss=memory.get("total_rss", 0),
         cache=memory.get("total_cache", 0),
+        kernel=int(read("memory.kmem.usage_in_bytes") or 0),
         mapped_file=memory.get("total_mapped_file", 0),
         swap=memory.get("total_swap", 0),
         page_faults=memory.get("total_pgfault", 0),
         major_page_faults=memory.get("total_pgmajfault", 0),
         limit_hits=int(read("memory.failcnt") or 0),
         oom_kills=keyed(read(OOM_EVENTS)).get("oom_kill", 0),
-        processes=len(read("cgroup.procs").split()),
         threads=int(read("pids.current") or 0),
     )

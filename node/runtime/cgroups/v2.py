@@ -1,13 +1,15 @@
 """The files of cgroup v2 (Linux, Documentation/admin-guide/cgroup-v2.rst). Pure."""
 
 import math
+import re
 from collections.abc import Callable
 
-from podling.node.runtime.cgroups.values import Limits, Usage, keyed
+from podling.node.runtime.cgroups.values import BlockIo, Limits, Usage, keyed
 
 JOIN = "cgroup.procs"
 NO_QUOTA = ("cpu.max", "max")
 OOM_EVENTS = "memory.events"
+_IO = re.compile(r"(\d+:\d+) rbytes=(\d+) wbytes=(\d+) rios=(\d+) wios=(\d+)")
 
 
 def settings(limits: Limits) -> list[tuple[str, str]]:
@@ -47,12 +49,13 @@ def usage(read: Callable[[str], str]) -> Usage:
         inactive_file=memory.get("inactive_file", 0),
         rss=memory.get("anon", 0),
         cache=memory.get("file", 0),
+        kernel=memory.get("kernel", 0),
         mapped_file=memory.get("file_mapped", 0),
         swap=int(read("memory.swap.current") or 0),
         page_faults=memory.get("pgfault", 0),
         major_page_faults=memory.get("pgmajfault", 0),
         limit_hits=events.get("max", 0),
         oom_kills=events.get("oom_kill", 0),
-        processes=len(read("cgroup.procs").split()),
+        io=tuple(BlockIo(disk, *map(int, rest)) for disk, *rest in _IO.findall(read("io.stat"))),
         threads=int(read("pids.current") or 0),
     )

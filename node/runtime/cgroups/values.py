@@ -21,6 +21,16 @@ class Limits:
 
 
 @dataclass(frozen=True, slots=True)
+class BlockIo:
+    device: str
+    """`major:minor`."""
+    read_bytes: int
+    written_bytes: int
+    reads: int
+    writes: int
+
+
+@dataclass(frozen=True, slots=True)
 class Usage:
     """Of a cgroup with all below it. Times in nanoseconds, sizes in bytes."""
 
@@ -36,6 +46,7 @@ class Usage:
     inactive_file: int = 0
     rss: int = 0
     cache: int = 0
+    kernel: int = 0
     mapped_file: int = 0
     swap: int = 0
     page_faults: int = 0
@@ -45,6 +56,8 @@ class Usage:
     oom_kills: int = 0
     processes: int = 0
     threads: int = 0
+    io: tuple[BlockIo, ...] = ()
+    """In v2, where the controller is delegated."""
 
     @property
     def working_set(self) -> int:

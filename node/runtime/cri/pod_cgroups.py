@@ -43,7 +43,7 @@ class PodCgroups:
     def create(self, sandbox: SandboxRecord, record: ContainerRecord) -> Resources:
         """Make the container's, and the sandbox's if it is missing; returns what the shim needs."""
         wanted = record.config.linux.resources
-        of_pod, own = _pod_limits(sandbox.config.linux.resources), limits_of(wanted)
+        of_pod, own = pod_limits(sandbox.config.linux.resources), limits_of(wanted)
         self.of_sandbox(sandbox.id).create(of_pod, leaf=False)
         cgroup = self.of_container(record)
         cgroup.create(own, leaf=True)
@@ -87,7 +87,7 @@ class PodCgroups:
     def update_sandbox(self, record: SandboxRecord, wanted: cri.LinuxContainerResources) -> None:
         """Apply them, and note them in the record."""
         with contextlib.suppress(FileNotFoundError):  # No container was started in it yet.
-            self.of_sandbox(record.id).update(_pod_limits(wanted))
+            self.of_sandbox(record.id).update(pod_limits(wanted))
         record.config.linux.resources.CopyFrom(wanted)
 
     def remove(self, sandbox_id: str) -> None:
@@ -110,7 +110,8 @@ def limits_of(wanted: cri.LinuxContainerResources) -> Limits:
     )
 
 
-def _pod_limits(wanted: cri.LinuxContainerResources) -> Limits:
+def pod_limits(wanted: cri.LinuxContainerResources) -> Limits:
+    """Those of a sandbox."""
     limits = limits_of(wanted)
     return limits if "pids.max" in wanted.unified else replace(limits, pids=POD_PIDS)
 

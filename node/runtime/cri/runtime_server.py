@@ -27,7 +27,7 @@ from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.record_files import RecordFiles
 from podling.node.runtime.cri.sandbox_calls import SandboxCalls
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
-from podling.node.runtime.cri.stats_calls import StatsCalls
+from podling.node.runtime.cri.stats.stats_calls import StatsCalls
 from podling.node.runtime.shim.protocol import ProcessRecord, ShimError
 from podling.node.runtime.shim.server import SOCKET_PATH_LIMIT
 from podling.node.runtime.streaming.streaming_server import StreamingServer
@@ -137,7 +137,7 @@ class RuntimeServer:
             *NodeCalls(self._shim, self._network).unary(),
             *sandboxes.unary(),
             *containers.unary(),
-            *StatsCalls(table).unary(),
+            *StatsCalls(table, containers.cgroups).unary(),
         ]
         server: grpc.aio.Server = grpc.aio.server(
             options=[

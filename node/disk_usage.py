@@ -1,0 +1,60 @@
+"""The disk space that directories take, as du(1) counts it, for the kubelet and the runtime."""
+
+import asyncio
+import contextlib
+import os
+import stat
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+SECONDS_PER_INODE = 0.001
+"""For which a result is reused: about a hundred times as long as it took to get."""
+SECONDS_MAX = 60.0
+
+
+class DiskUsage(NamedTuple):
+    size: int = 0
+    """Bytes."""
+    inodes: int = 0
+
+
+class DiskMeter:
+    """Walks directories beside the event loop; small ones each time, large ones seldom."""
+
+    def __init__(self) -> None:
+        self._known: dict[Path, tuple[float, DiskUsage]] = {}
+        self._walking = asyncio.Lock()
+
+    async def measure(self, directories: Iterable[Path]) -> dict[Path, DiskUsage]:
+        """Zeros for those that do not exist."""
+        loop, wanted = asyncio.get_running_loop(), list(directories)
+        async with self._walking:
+            now = loop.time()
+            self._known = {path: entry for path, entry in self._known.items() if entry[0] > now}
+            stale = [path for path in wanted if path not in self._known]
+            found = await loop.run_in_executor(None, lambda: [walk(path) for path in stale])
+            for path, used in zip(stale, found, strict=True):
+                self._known[path] = now + min(SECONDS_MAX, used.inodes * SECONDS_PER_INODE), used
+            return {path: self._known[path][1] for path in wanted}
+
+
+def walk(directory: Path) -> DiskUsage:
+    """What is below `directory` on its own file system. Follows no link below it; blocks."""
+    try:
+        device = directory.stat().st_dev
+    except OSError:
+        return DiskUsage()
+    sizes: dict[int, int] = {}  # By inode: hard links count once.
+    waiting = [str(directory)]
+    while waiting:
+        # Containers change what is there meanwhile.
+        with contextlib.suppress(OSError), os.scandir(waiting.pop()) as entries:
+            for entry in entries:
+                with contextlib.suppress(OSError):
+                    found = entry.stat(follow_symlinks=False)
+                    if found.st_dev == device and found.st_ino not in sizes:
+                        sizes[found.st_ino] = found.st_blocks * 512
+                        if stat.S_ISDIR(found.st_mode):
+                            waiting.append(entry.path)
+    return DiskUsage(sum(sizes.values()), len(sizes))

@@ -1,0 +1,70 @@
+"""Usage in Prometheus' text format. Pure.
+
+Written directly: a full node has tens of thousands of samples that share most of their labels.
+"""
+
+import functools
+from collections import defaultdict
+from collections.abc import Iterable
+
+from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import parse_time
+from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.stats.summary import NANO
+
+_ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
+
+
+def resource(summary: Object, measured_at: float) -> str:
+    """/metrics/resource. Samples have a timestamp, without which metrics-server drops them."""
+    node = [("", summary["node"])]
+    pods, containers = [], []
+    for pod in summary["pods"]:
+        labels = f'namespace="{pod["podRef"]["namespace"]}",pod="{pod["podRef"]["name"]}"'
+        pods.append((f"{{{labels}}}", pod))
+        containers += [(f'{{container="{c["name"]}",{labels}}}', c) for c in pod["containers"]]
+    stamp, text = round(measured_at * 1000), ""
+    for what, rows in (("node", node), ("pod", pods), ("container", containers)):
+        cpu = (f"{ls} {used['cpu']['usageCoreNanoSeconds'] / NANO} {stamp}" for ls, used in rows)
+        memory = (f"{ls} {used['memory']['workingSetBytes']} {stamp}" for ls, used in rows)
+        text += _family(f"{what}_cpu_usage_seconds_total", "counter", "CPU time.", cpu)
+        text += _family(f"{what}_memory_working_set_bytes", "gauge", "Working set.", memory)
+    starts = (f"{ls} {parse_time(used['startTime'])}" for ls, used in containers)
+    text += _family("container_start_time_seconds", "gauge", "Since the epoch.", starts)
+    return text + _family("resource_scrape_error", "gauge", "1 if measuring failed.", [" 0"])
+
+
+def cadvisor(
+    descriptors: Iterable[cri.MetricDescriptor], pods: Iterable[cri.PodSandboxMetrics]
+) -> str:
+    """The runtime's metrics, for /metrics/cadvisor."""
+    known = {each.name: (each.help, tuple(each.label_keys)) for each in descriptors}
+    samples: dict[tuple[str, int], list[str]] = defaultdict(list)
+    labels = functools.cache(_labels)
+    for pod in pods:
+        for metrics in (pod.metrics, *(each.metrics for each in pod.container_metrics)):
+            for metric in metrics:
+                if (name := metric.name) in known:
+                    text = labels(known[name][1], tuple(metric.label_values))
+                    value = metric.value.value + metric.fraction
+                    samples[name, metric.metric_type].append(f"{text} {value}")
+    return "".join(
+        _family(name, "counter" if kind == cri.COUNTER else "gauge", known[name][0], lines)
+        for (name, kind), lines in sorted(samples.items())
+    )
+
+
+def machine(cores: int, memory: int) -> str:
+    """cAdvisor's metrics of the machine; `memory` in bytes."""
+    text = _family("machine_cpu_cores", "gauge", "Logical CPU cores.", [f" {cores}"])
+    return text + _family("machine_memory_bytes", "gauge", "Installed memory.", [f" {memory}"])
+
+
+def _labels(keys: tuple[str, ...], values: tuple[str, ...]) -> str:
+    pairs = zip(keys, values, strict=False)
+    return "{" + ",".join(f'{key}="{value.translate(_ESCAPES)}"' for key, value in pairs) + "}"
+
+
+def _family(name: str, kind: str, text: str, samples: Iterable[str]) -> str:
+    lines = "".join(f"{name}{sample}\n" for sample in samples)
+    return f"# HELP {name} {text}\n# TYPE {name} {kind}\n{lines}"

@@ -1,0 +1,125 @@
+"""Measures what pods use, and only on request: a node at rest pays nothing for it."""
+
+import asyncio
+import os
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import grpc
+
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
+from podling.node.cripb import api_pb2 as cri
+from podling.node.disk_usage import DiskMeter
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.containers.container_config import POD_UID
+from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.pods.pod_worker import WorkerSettings
+from podling.node.kubelet.stats import machine_stats, prometheus_text, summary
+
+WINDOW_MIN, WINDOW_MAX = 1.0, 90.0
+"""Seconds between two measurements from which a rate is made."""
+FRESH_SECONDS = 5.0
+"""For which the same Summary is returned: each API server requests its own."""
+FEW = 10
+"""Up to so many pods, the runtime is asked about each and not about all."""
+
+
+class StatsProvider:
+    """Its methods raise RuntimeCallError."""
+
+    def __init__(
+        self, config: KubeletConfig, settings: WorkerSettings, active: Callable[[], list[Object]]
+    ) -> None:
+        """`active` returns the pods that may have running containers."""
+        self._config = config
+        self._tools = settings.tools
+        self._cache = settings.cache
+        self._active = active
+        self._started_at = settings.tools.clock()
+        self._disk = DiskMeter()
+        self._rates = summary.CpuRates()
+        self._summary: Object = {}
+        self._measuring = asyncio.Lock()
+
+    async def summary(self) -> Object:
+        """The newest Summary; the first one in a while takes a second."""
+        async with self._measuring:
+            age = self._tools.clock() - self._rates.time
+            if self._summary and 0 <= age < FRESH_SECONDS:
+                return self._summary
+            if not (self._summary and 0 <= age < WINDOW_MAX):
+                self._summary = {}
+                await self._measure()
+                await asyncio.sleep(WINDOW_MIN)
+            self._summary = await self._measure()
+            return self._summary
+
+    async def resource_metrics(self) -> str:
+        return prometheus_text.resource(await self.summary(), self._rates.time)
+
+    async def cadvisor_metrics(self) -> str:
+        """With a runtime that has no metrics: CPU time and working set, whose names are alike."""
+        machine = prometheus_text.machine(os.cpu_count() or 1, machine_stats.total_memory())
+        try:
+            return prometheus_text.cadvisor(*await self._tools.runtime.metrics()) + machine
+        except RuntimeCallError as error:
+            if error.code is not grpc.StatusCode.UNIMPLEMENTED:
+                raise
+            return await self.resource_metrics() + machine
+
+    async def of_pods(self, pods: Sequence[Object]) -> dict[str, Object]:
+        """Fresh PodStats, without rates, of those that have a sandbox; by uid."""
+        wanted = {meta.uid(pod): pod for pod in pods}
+        selectors = [{POD_UID: uid} for uid in wanted] if len(wanted) <= FEW else [{}]
+        found = {
+            uid: self._pod(stats)
+            for selector in selectors
+            for stats in await self._tools.runtime.pod_stats(selector)
+            if (uid := stats.attributes.metadata.uid) in wanted
+        }
+        files: dict[Path, Object] = {}
+        for uid, stats in found.items():
+            stats["volume"] = [{"name": name} for name in _empty_dirs(wanted[uid])]
+            for volume in stats["volume"]:
+                files[self._tools.volumes.directory(uid, volume["name"])] = volume
+            for each in stats["containers"]:
+                files[self._tools.logs.of(wanted[uid]) / each["name"]] = each["logs"] = {}
+        for path, used in (await self._disk.measure(files)).items():
+            files[path].update(usedBytes=used.size, inodesUsed=used.inodes)
+        for uid, stats in found.items():
+            media = _empty_dirs(wanted[uid])
+            summary.add_ephemeral_storage(stats, in_memory=filter(media.get, media))
+        return found
+
+    def _pod(self, stats: cri.PodSandboxStats) -> Object:
+        started = {}
+        if runtime := self._cache.pod(stats.attributes.metadata.uid):
+            started = {each.id: each.created_at for each in runtime.sandboxes}
+            started |= {each.id: each.started_at for each in runtime.containers}
+        return summary.pod(stats, started)
+
+    async def _measure(self) -> Object:
+        now = self._tools.clock()
+        pods, time = list((await self.of_pods(self._active())).values()), format_time(now)
+        machine = {
+            "nodeName": self._config.node_name,
+            "startTime": format_time(self._started_at),
+            "systemContainers": [machine_stats.kubelet(time)],
+            "memory": {"time": time, "availableBytes": machine_stats.available_memory()},
+            "fs": {"time": time, **machine_stats.file_system(self._config.root_directory)},
+            "rlimit": {"time": time, **machine_stats.process_ids()},
+        }
+        found: Object = {"node": summary.node(machine, pods), "pods": pods}
+        self._rates.add_to(found, now)
+        return found
+
+
+def _empty_dirs(pod: Object) -> dict[str, str]:
+    """The medium of each, by name."""
+    return {
+        volume["name"]: volume["emptyDir"].get("medium", "")
+        for volume in pod["spec"].get("volumes") or ()
+        if volume.get("emptyDir") is not None
+    }

@@ -1,0 +1,145 @@
+"""Measuring: exact figures from cgroups, and sums from /proc where there are none."""
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from pathlib import Path
+
+from podling.node.disk_usage import DiskMeter, DiskUsage
+from podling.node.runtime.cgroups.cgroup import Cgroup
+from podling.node.runtime.cgroups.values import Usage
+from podling.node.runtime.cri.pod_cgroups import PodCgroups
+from podling.node.runtime.cri.pod_table import PodTable
+from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+from podling.node.runtime.shim import process_table
+
+_TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
+_PAGE = os.sysconf("SC_PAGE_SIZE")
+
+Interfaces = dict[str, list[int]]
+"""By name, the columns of /proc/net/dev: bytes, packets, errors and drops received from 0 on,
+transmitted from 8 on."""
+
+
+@dataclass(frozen=True)
+class ContainerSample:
+    """Times in nanoseconds since the epoch."""
+
+    record: ContainerRecord
+    time: int
+    started_at: int
+    pids: list[int]
+    usage: Usage
+    written: DiskUsage
+    """Its writable layer."""
+
+    @cached_property
+    def open_files(self) -> list[str]:
+        """What the descriptors of its processes lead to, as far as this user may see them."""
+        found = []
+        for pid in self.pids:
+            with contextlib.suppress(OSError):
+                for fd in os.listdir(f"/proc/{pid}/fd"):
+                    with contextlib.suppress(OSError):
+                        found.append(os.readlink(f"/proc/{pid}/fd/{fd}"))
+        return found
+
+
+@dataclass(frozen=True, slots=True)
+class PodSample:
+    record: SandboxRecord
+    time: int
+    usage: Usage
+    containers: list[ContainerSample]
+    """Those that run."""
+    interfaces: Interfaces
+    """Empty unless it has a network namespace."""
+
+
+class Sampler:
+    """Yields to the event loop after each container and sandbox."""
+
+    def __init__(self, table: PodTable, cgroups: PodCgroups) -> None:
+        self._table = table
+        self._cgroups = cgroups
+        self._disk = DiskMeter()
+
+    async def containers(self, records: Sequence[ContainerRecord]) -> list[ContainerSample]:
+        layers = {record.id: self._writable(record) for record in records}
+        sizes = await self._disk.measure(path for paths in layers.values() for path in paths)
+        samples = []
+        for record in records:
+            cgroup, process = self._cgroups.of_container(record), self._table.process(record.id)
+            pids = cgroup.processes()
+            if not cgroup and process and not process.finished_at:
+                pids = [process.pid, *process_table.descendants(process.pid)]
+            parts = [sizes[path] for path in layers[record.id]]
+            written = DiskUsage(sum(p.size for p in parts), sum(p.inodes for p in parts))
+            started_at, used = process.started_at if process else 0, _usage(cgroup, pids)
+            samples.append(
+                ContainerSample(record, self._table.now(), started_at, pids, used, written)
+            )
+            await asyncio.sleep(0)
+        return samples
+
+    async def pods(self, records: Sequence[SandboxRecord]) -> list[PodSample]:
+        inside: dict[str, list[ContainerSample]] = {record.id: [] for record in records}
+        for sample in await self.containers([c for id_ in inside for c in self.running(id_)]):
+            inside[sample.record.sandbox_id].append(sample)
+        samples = []
+        for record in records:
+            containers = inside[record.id]
+            pids = [pid for each in containers for pid in each.pids]
+            used = _usage(self._cgroups.of_sandbox(record.id), pids)
+            samples.append(
+                PodSample(record, self._table.now(), used, containers, _interfaces(pids))
+            )
+            await asyncio.sleep(0)
+        return samples
+
+    def running(self, sandbox_id: str) -> list[ContainerRecord]:
+        """The containers that run in a sandbox; in all, if `sandbox_id` is empty."""
+        return [
+            record
+            for record in self._table.containers(sandbox_id)
+            if (process := self._table.process(record.id)) and not process.finished_at
+        ]
+
+    def _writable(self, record: ContainerRecord) -> list[Path]:
+        """What the containers of a sandbox share counts for the first of them."""
+        folder = self._table.files.folder(record.sandbox_id)
+        first = self.running(record.sandbox_id)[:1] == [record]
+        shared = [folder / "tmp", folder / "work"] if first else []
+        return [self._table.files.changes(record), *shared]
+
+
+def _usage(cgroup: Cgroup, pids: list[int]) -> Usage:
+    used = replace(cgroup.usage(), processes=len(pids))
+    if not cgroup:  # Of the living, and of those that they waited for.
+        ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, pids) if stat)
+        used = replace(used, cpu=ticks * _TICK)
+    if "memory" not in cgroup.controllers:
+        resident = sum(map(_resident, pids))
+        used = replace(used, memory=resident, rss=resident)
+    return used
+
+
+def _resident(pid: int) -> int:
+    try:
+        return int(Path(f"/proc/{pid}/statm").read_bytes().split()[1]) * _PAGE
+    except OSError:
+        return 0
+
+
+def _interfaces(pids: list[int]) -> Interfaces:
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            if os.readlink(f"/proc/{pid}/ns/net") == os.readlink("/proc/self/ns/net"):
+                break
+            lines = Path(f"/proc/{pid}/net/dev").read_text(errors="replace").splitlines()[2:]
+            rows = (line.replace(":", " ").split() for line in lines)
+            return {name: list(map(int, counts)) for name, *counts in rows if name != "lo"}
+    return {}
