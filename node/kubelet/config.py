@@ -34,8 +34,8 @@ class KubeletConfig:
     """The node's own. Empty: the first address of each of its pod ranges."""
     port: int = 10250
     """Of the node API; 0: any free one."""
-    cluster_dns: tuple[str, ...] = ()
-    """The name servers of pods. Empty: the node's own addresses."""
+    cluster_dns: tuple[str, ...] | None = None
+    """The name servers of pods. None: the node's own addresses."""
     cluster_dns_port: int = 53
     """Where DNS listens elsewhere, no resolver file can name it: an Event at the pod says so."""
     cluster_domain: str = "cluster.local"
@@ -48,6 +48,11 @@ class KubeletConfig:
     """`spec.providerID` of a new Node; empty: a controller may set it."""
     pod_cidr: str = ""
     """`spec.podCIDR` of a new Node; empty: a controller assigns one."""
+    external_network: bool = False
+    """The pod network may be set up by pods, such as a CNI plugin's DaemonSet, and may need no pod
+    CIDR: pods are worked on before the node is Ready. Needs `addresses`."""
+    cgroup_parent: str = ""
+    """Below which the runtime is to put all pods; empty: where it likes."""
     hollow: bool = False
     """For a simulated runtime: no volumes, no logs, no node API, and probes that succeed."""
     capacity: Mapping[str, str] = field(default_factory=dict)

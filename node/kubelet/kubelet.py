@@ -160,6 +160,7 @@ class Kubelet:
         self._facts.capabilities = conditions.capabilities
         self._facts.runtime_handlers = conditions.handlers
         self._facts.pod_pids_limit = self._config.pod_pids_limit
+        self._facts.cgroup_parent = self._config.cgroup_parent
         self._facts.seccomp_directory = str(self._config.root_directory / "seccomp")
         await self._prober.start()
         await self._events.start()
@@ -191,7 +192,8 @@ class Kubelet:
             self._run_static_pods()
         await self._node.registered.wait()
         await self._lease.start(self._node.uid, lambda: self._node.exists)
-        await self._node.addressed.wait()
+        if not self._config.external_network:
+            await self._node.addressed.wait()
         if not self._config.addresses:
             self._take_addresses()
             self._run_static_pods()
@@ -200,10 +202,12 @@ class Kubelet:
         await self._pods.start()
         if not self._config.hollow:
             self._tasks.spawn(self._evictions.run(self._node.changed), name="evictions")
-        self._is_ready()
+        await self._check_runtime()
         self._report_weak_isolation()
         self.ready.set()
-        await self._follow_runtime()
+        while True:
+            await asyncio.sleep(self._config.runtime_check_interval)
+            await self._check_runtime()
 
     def _run_static_pods(self) -> None:
         path, name = self._config.static_pod_path, self._config.node_name
@@ -226,21 +230,21 @@ class Kubelet:
         if node := self._own_node.get(self._config.node_name):
             self._recorder.event(node, "Warning", reason, message)
 
-    async def _follow_runtime(self) -> None:
+    async def _check_runtime(self) -> None:
         """A node whose runtime fails is not Ready, so that its pods are replaced elsewhere."""
-        while True:
-            await asyncio.sleep(self._config.runtime_check_interval)
-            try:
-                conditions = await self._runtime.conditions()
-                works = conditions.ready and conditions.network_ready
-                trouble = "" if works else conditions.message or "it is not ready"
-            except RuntimeCallError as error:
-                trouble = str(error)
-            message = f"the container runtime does not work: {trouble}" if trouble else ""
-            if trouble and self._readiness.message != message:
-                self._not_ready(message)
-            elif not trouble and self._readiness is not READY:
-                self._is_ready()
+        try:
+            conditions = await self._runtime.conditions()
+            if not conditions.network_ready:  # The range came late, or the runtime forgot it.
+                await self._runtime.set_pod_cidrs(self._node.pod_cidrs)
+            works = conditions.ready and conditions.network_ready
+            trouble = "" if works else conditions.message or "it is not ready"
+        except RuntimeCallError as error:
+            trouble = str(error)
+        message = f"the container runtime does not work: {trouble}" if trouble else ""
+        if trouble and self._readiness.message != message:
+            self._not_ready(message)
+        elif not trouble and self._readiness is not READY:
+            self._is_ready()
 
     def _is_ready(self) -> None:
         log.info("node %s is ready", self._config.node_name)
@@ -267,9 +271,9 @@ class Kubelet:
         cidrs = self._node.pod_cidrs
         first = tuple(str(next(iter(ip_network(cidr).hosts()))) for cidr in cidrs)
         self._facts.host_ips = self._config.addresses or first
-        servers = self._config.cluster_dns or self._facts.host_ips
+        servers = self._config.cluster_dns
         self._facts.dns = DnsDefaults(
-            servers,
+            self._facts.host_ips if servers is None else servers,
             self._config.cluster_domain,
             self._config.cluster_dns_port,
             node_resolver=machine.text_of(self._config.resolv_conf),
@@ -281,7 +285,8 @@ class Kubelet:
         try:
             await self._runtime.set_pod_cidrs(self._node.pod_cidrs)
             conditions = await self._runtime.conditions()
-            if not (conditions.ready and conditions.network_ready):
+            network = conditions.network_ready or self._config.external_network
+            if not (conditions.ready and network):
                 self._not_ready(conditions.message or "the container runtime is not ready")
                 return False
             self._facts.capabilities = conditions.capabilities

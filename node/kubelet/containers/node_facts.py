@@ -26,6 +26,7 @@ class NodeFacts:
     """The runtime is simulated: nothing is to be made on the machine for a pod."""
     runtime_handlers: list[Object] = field(default_factory=list)
     """As in a Node's status."""
+    cgroup_parent: str = ""
     seccomp_directory: str = ""
     """Holds the seccomp profiles of type Localhost."""
 

@@ -122,6 +122,8 @@ class RuntimeClient:
 
     async def set_pod_cidrs(self, cidrs: Sequence[str]) -> None:
         """Send the node's pod CIDR; a runtime that needs none may not implement this."""
+        if not cidrs:
+            return
         network = cri.NetworkConfig(pod_cidr=",".join(cidrs))
         request = cri.UpdateRuntimeConfigRequest(
             runtime_config=cri.RuntimeConfig(network_config=network)

@@ -76,6 +76,7 @@ class NodeTools:
         logs = str(self.logs.of(pod))
         config = container_config.sandbox(pod, attempt, logs, self.facts.dns)
         config.linux.resources.CopyFrom(linux_resources.of_sandbox(pod, self.facts))
+        config.linux.cgroup_parent = self.facts.cgroup_parent
         return config
 
     def mountable(self, pod: Object, handler: str = "") -> Object:

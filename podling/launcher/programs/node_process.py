@@ -20,6 +20,7 @@ from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.launcher.images import ImageTable
+from podling.launcher.kubelet.power_signal import PowerSignal
 from podling.launcher.layout import Layout
 from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
 from podling.launcher.this_machine import ThisMachine
@@ -58,20 +59,22 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     listeners = SharedListeners(layout.socket(fork_client.NAME))
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
+    kubelet = Kubelet(
+        _kubelet_config(layout, cluster, node),
+        client,
+        informers,
+        system_wall_clock,
+        rng,
+        stop.fail,
+        metrics,
+        SharedWatches(transport, channel, user_agent=agent, request_timeout=timeout),
+    )
     parts: list[Component] = [
         LoopLag(metrics),
         _runtime(layout, node),
         informers,
-        Kubelet(
-            _kubelet_config(layout, cluster, node),
-            client,
-            informers,
-            system_wall_clock,
-            rng,
-            stop.fail,
-            metrics,
-            SharedWatches(transport, channel, user_agent=agent, request_timeout=timeout),
-        ),
+        kubelet,
+        PowerSignal(kubelet.shutdown),
         events,
         ServiceProxy(informers, listeners, events, stop.fail),
         DnsServer(

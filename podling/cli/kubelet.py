@@ -1,0 +1,131 @@
+"""`podling kubelet`: the kubelet alone, on any CRI runtime, with upstream's flags."""
+
+import importlib
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+import yaml
+
+from podling.aiokit import durations
+from podling.cli.options import directory
+from podling.kube.objects import quantity
+from podling.launcher.errors import LauncherError
+from podling.launcher.layout import Layout
+
+PROCESS = "podling.launcher.kubelet.kubelet_process"
+FIELDS = {
+    "cgroupDriver": "cgroup_driver",
+    "clusterDNS": "cluster_dns",
+    "clusterDomain": "cluster_domain",
+    "containerLogMaxFiles": "container_log_max_files",
+    "containerLogMaxSize": "container_log_max_size",
+    "containerLogMonitorInterval": "container_log_monitor_interval",
+    "containerRuntimeEndpoint": "container_runtime_endpoint",
+    "imageGCHighThresholdPercent": "image_gc_high_threshold",
+    "imageGCLowThresholdPercent": "image_gc_low_threshold",
+    "imageMaximumGCAge": "image_maximum_gc_age",
+    "imageMinimumGCAge": "minimum_image_ttl_duration",
+    "maxPods": "max_pods",
+    "podPidsLimit": "pod_max_pids",
+    "port": "port",
+    "providerID": "provider_id",
+    "resolvConf": "resolv_conf",
+    "shutdownGracePeriod": "shutdown_grace_period",
+    "shutdownGracePeriodCriticalPods": "shutdown_grace_period_critical_pods",
+    "staticPodPath": "pod_manifest_path",
+    "tlsCertFile": "tls_cert_file",
+    "tlsPrivateKeyFile": "tls_private_key_file",
+}
+"""The fields of a KubeletConfiguration that are applied, each with its flag."""
+
+FILE = click.Path(exists=True, dir_okay=False, resolve_path=True, path_type=Path)
+DIRECTORY = click.Path(file_okay=False, resolve_path=True, path_type=Path)
+PERCENT = click.IntRange(0, 100)
+
+
+def duration(text: str) -> float:
+    """A flag's value in seconds."""
+    return durations.parse(text)
+
+
+def size(text: str) -> int:
+    """A flag's value in bytes."""
+    return quantity.parse(text).value()
+
+
+def _read_config(context: click.Context, _: click.Parameter, path: Path | None) -> None:
+    """Make the file's fields the defaults of the flags."""
+    if path is None:
+        return
+    try:
+        fields = yaml.safe_load(path.read_bytes())
+    except yaml.YAMLError as error:
+        raise click.BadParameter(str(error)) from None
+    if not isinstance(fields, dict) or fields.get("kind") != "KubeletConfiguration":
+        raise click.BadParameter(f"{path} is not a KubeletConfiguration")
+    if others := [str(name) for name in fields if name not in (*FIELDS, "apiVersion", "kind")]:
+        click.echo(f"Warning: {path}: fields that are not applied: {', '.join(others)}", err=True)
+    context.default_map = {FIELDS[name]: _as_flag(fields[name]) for name in FIELDS.keys() & fields}
+
+
+def _as_flag(value: object) -> str:
+    return ",".join(map(str, value)) if isinstance(value, list) else str(value)
+
+
+@click.command(context_settings={"show_default": True})
+@directory
+@click.option(
+    "--config",
+    type=FILE,
+    is_eager=True,
+    expose_value=False,
+    callback=_read_config,
+    help="A KubeletConfiguration; flags take precedence.",
+)
+@click.option(
+    "--container-runtime-endpoint",
+    default="unix:///run/containerd/containerd.sock",
+    help="The CRI socket of containerd, CRI-O or `podling runtime`.",
+)
+@click.option("--cgroup-driver", type=click.Choice(["cgroupfs", "systemd"]), default="cgroupfs")
+@click.option("--kubeconfig", type=FILE, help="Of the node; without it, the cluster of --dir.")
+@click.option("--hostname-override", default="", help="The node's name; else the machine's.")
+@click.option("--node-ip", default="", help="Else the address that leads to the API server.")
+@click.option("--node-labels", default="", help="KEY=VALUE, with commas between.")
+@click.option("--provider-id", default="")
+@click.option("--port", default=10250, type=click.IntRange(0, 65535), help="Of the node API.")
+@click.option("--tls-cert-file", type=FILE, help="Of the node API; else one is made.")
+@click.option("--tls-private-key-file", type=FILE)
+@click.option("--client-ca-file", type=FILE, help="Of its clients; else the cluster's authority.")
+@click.option("--root-dir", type=DIRECTORY, default="/var/lib/kubelet", help="Holds volumes.")
+@click.option("--log-dir", type=DIRECTORY, default="/var/log", help="Holds pods/, containers/.")
+@click.option("--pod-manifest-path", type=DIRECTORY, help="Holds manifests of static pods.")
+@click.option("--cluster-dns", default="", help="Addresses; without any, pods use --resolv-conf.")
+@click.option("--cluster-domain", default="cluster.local")
+@click.option("--resolv-conf", default="/etc/resolv.conf")
+@click.option("--max-pods", default=110, type=click.IntRange(1))
+@click.option("--pod-max-pids", default=4096, type=click.IntRange(-1), help="-1: no limit.")
+@click.option("--container-log-max-size", default="10Mi", type=size)
+@click.option("--container-log-max-files", default=5, type=click.IntRange(2))
+@click.option("--container-log-monitor-interval", default="10s", type=duration)
+@click.option("--image-gc-high-threshold", default=85, type=PERCENT, help="100: no collection.")
+@click.option("--image-gc-low-threshold", default=80, type=PERCENT)
+@click.option("--minimum-image-ttl-duration", default="2m", type=duration)
+@click.option("--image-maximum-gc-age", default="0s", type=duration, help="0s: any age.")
+@click.option("--shutdown-grace-period", default="30s", type=duration, help="0s: do not delay it.")
+@click.option("--shutdown-grace-period-critical-pods", default="10s", type=duration)
+@click.pass_obj
+def kubelet(layout: Layout, /, **flags: Any) -> None:
+    """Run a kubelet in the foreground, on containerd or any other CRI runtime.
+
+    Its pods keep running when it stops. They are terminated when the machine shuts down, which it
+    learns from systemd-logind or by the signal SIGPWR.
+    """
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")
+    try:
+        sys.exit(importlib.import_module(PROCESS).run(layout, flags))
+    except LauncherError as error:
+        raise click.ClickException(str(error)) from None

@@ -1,0 +1,52 @@
+"""The process of `podling kubelet`: a kubelet without runtime, service proxy or DNS."""
+
+from prometheus_client import CollectorRegistry, ProcessCollector
+
+from podling.aiokit import components, ids, logs
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Component, Stop
+from podling.aiokit.loop_lag import LoopLag
+from podling.aiokit.systemd_notifier import SystemdNotifier
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.kubeconfig import Kubeconfig
+from podling.kube.control.informer import InformerFactory
+from podling.launcher.flag_values import SettingsError
+from podling.launcher.kubelet.kubelet_settings import Flags, settings
+from podling.launcher.kubelet.logind import ShutdownInhibitor
+from podling.launcher.kubelet.power_signal import PowerSignal
+from podling.launcher.layout import Layout
+from podling.launcher.private_files import try_lock
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.kubelet import Kubelet
+
+
+def run(layout: Layout, flags: Flags) -> int:
+    """Run until SIGTERM or SIGINT; returns the exit code. Raises LauncherError."""
+    logs.configure("kubelet")
+    config, access = settings(layout, flags, system_wall_clock)
+    # Each would remove the other's pods as orphans.
+    lock = try_lock(config.root_directory / "kubelet.lock")
+    if lock is None:
+        raise SettingsError(f"--root-dir: another kubelet is using {config.root_directory}")
+    with lock:
+        return components.run_process(_serve(config, access))
+
+
+async def _serve(config: KubeletConfig, access: Kubeconfig) -> int:
+    stop, rng, metrics = Stop(), ids.system_rng(), CollectorRegistry()
+    ProcessCollector(registry=metrics)
+    transport = kubeconfig.transport(access)
+    client = Client(transport, user_agent=f"podling-kubelet/{config.node_name}")
+    informers = InformerFactory(client, rng, on_death=stop.fail)
+    kubelet = Kubelet(config, client, informers, system_wall_clock, rng, stop.fail, metrics)
+    parts: list[Component] = [LoopLag(metrics), informers, kubelet, PowerSignal(kubelet.shutdown)]
+    if config.shutdown.grace_period:
+        parts.append(ShutdownInhibitor(kubelet.shutdown, config.shutdown.grace_period))
+    parts += [ScheduledCollector(metrics), SystemdNotifier()]
+    try:
+        return await components.run(parts, stop, expected=(RuntimeCallError,))
+    finally:
+        await transport.close()
