@@ -3,7 +3,6 @@
 import asyncio
 import logging
 import posixpath
-import shutil
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
 from dataclasses import replace
@@ -11,12 +10,19 @@ from typing import TypeVar
 
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.cri import container_process, images, statuses
+from podling.node.runtime.cri import (
+    container_process,
+    images,
+    isolation,
+    seccomp_profiles,
+    statuses,
+)
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
 from podling.node.runtime.cri.images import NoCommand
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
+from podling.node.runtime.cri.record_files import remove_tree
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.shim.protocol import ErrorCode, ExecSpec, ShimError
@@ -82,6 +88,7 @@ class ContainerCalls:
             raise CriError("failed_precondition", f"pod sandbox {sandbox.id} is stopped")
         config = request.config
         self._check(config, sandbox.id)
+        isolation.check_container(config, sandbox)
         try:
             argv = self._images.command(
                 config.image.image,
@@ -102,6 +109,7 @@ class ContainerCalls:
             argv=argv,
             log_path=log_path,
             image=self._images.for_container(config.image.image, _user_name(config)),
+            seccomp=seccomp_profiles.program(config.linux.security_context),
         )
         self._table.files.save_container(record)
         record_path = self._table.files.record_path(sandbox.id, record.id)
@@ -116,15 +124,13 @@ class ContainerCalls:
         if record.started or record.id in self._starting:
             raise CriError("failed_precondition", f"container {record.id} was started before")
         sandbox = self._table.sandbox(record.sandbox_id)
-        security = record.config.linux.security_context
-        if security.HasField("run_as_user") or security.run_as_username:
+        if _user_name(record.config) and not sandbox.isolated:
             self._table.files.open_to_all(sandbox.id)
         spec = container_process.process_spec(
             record,
             sandbox,
             self._table.files.folder(sandbox.id),
             self._environment,
-            own_mounts=self._shim.capabilities.get("mount_namespace", "none") != "none",
         )
         if self._shim.trouble:
             raise CriError("unavailable", self._shim.trouble)
@@ -275,8 +281,7 @@ class ContainerCalls:
             await _launched(self._shim.forget(record.id))
         self.cgroups.of_container(record).remove()  # Left if the shim never got to start it.
         changes = self._table.files.delete_container(record)
-        if record.image:
-            self._remover.submit(shutil.rmtree, changes, ignore_errors=True)
+        self._remover.submit(remove_tree, changes)
         self._table.drop_container(record)
 
     def _check(self, config: cri.ContainerConfig, sandbox_id: str) -> None:

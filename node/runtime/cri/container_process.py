@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from pathlib import PurePath
 
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.cri import linux_capabilities, pod_files
+from podling.node.runtime.cri import isolation, linux_capabilities
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.shim.protocol import Bind, ExecSpec, ImageRoot, ProcessSpec
+from podling.node.runtime.shim.protocol import ExecSpec, ProcessSpec
 
 DEFAULT_ENVIRONMENT: Mapping[str, str] = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -22,25 +22,26 @@ def process_spec(
     sandbox: SandboxRecord,
     folder: PurePath,
     environment: Mapping[str, str],
-    own_mounts: bool,
 ) -> ProcessSpec:
     """The process of a container; `folder` is its sandbox's.
 
-    `environment` is what every container of the node has; `own_mounts` says whether it can be given
-    /etc/resolv.conf and /etc/hosts of its own.
+    `environment` is what every container of the node has.
     """
     security = record.config.linux.security_context
     return ProcessSpec(
         argv=record.argv,
         env=environment_of(record, sandbox, folder, environment),
-        cwd=working_folder(record, folder),
+        cwd=working_folder(record, sandbox, folder),
         log_path=record.log_path,
-        binds=_binds(record, sandbox, folder, own_mounts),
-        scratch=str(folder / f"mounts-{record.id}"),
-        root=_root(record, folder),
+        sandbox=sandbox.id if sandbox.isolated else "",
+        root=isolation.root(record, folder),
+        binds=isolation.binds(record, sandbox, folder),
+        pids=isolation.pids(record.config, sandbox),
+        pid_target=security.namespace_options.target_id,
         user=_user(record),
         group=_group(record),
-        groups=(*security.supplemental_groups, *(record.image.user.groups if record.image else ())),
+        groups=_groups(record),
+        seccomp=record.seccomp,
         no_new_privileges=security.no_new_privs,
         withheld=linux_capabilities.withheld(security),
         address="" if sandbox.host_network else next(iter(sandbox.addresses), ""),
@@ -62,7 +63,7 @@ def exec_spec(
     return ExecSpec(
         argv=tuple(request.cmd),
         env={**TERMINAL, **own} if terminal else own,
-        cwd=working_folder(record, folder),
+        cwd=working_folder(record, sandbox, folder),
         timeout=0.0 if isinstance(request, cri.ExecRequest) else float(request.timeout),
         terminal=terminal,
     )
@@ -78,7 +79,7 @@ def environment_of(
     if record.image:
         env = {**DEFAULT_ENVIRONMENT, "HOME": record.image.user.home, **record.image.environment}
     else:
-        env = {**DEFAULT_ENVIRONMENT, **_own_folders(record, folder), **environment}
+        env = {**DEFAULT_ENVIRONMENT, **_own_folders(record, sandbox, folder), **environment}
     if record.config.tty:
         env.update(TERMINAL)
     if sandbox.config.hostname:
@@ -97,26 +98,21 @@ def text(word: bytes) -> str:
     return word.decode(errors="surrogateescape")
 
 
-def _own_folders(record: ContainerRecord, folder: PurePath) -> dict[str, str]:
+def _own_folders(
+    record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath
+) -> dict[str, str]:
+    if sandbox.isolated:
+        return {"HOME": isolation.HOME, "TMPDIR": "/tmp"}
     if record.config.linux.security_context.run_as_user.value:
         return {}  # The way there may be closed to another user.
-    cover = _cover(record, folder)
-    return {"HOME": cover or str(folder / "work"), "TMPDIR": cover or str(folder / "tmp")}
+    return {"HOME": str(folder / "work"), "TMPDIR": str(folder / "tmp")}
 
 
-def working_folder(record: ContainerRecord, folder: PurePath) -> str:
+def working_folder(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> str:
     if record.image:
         return record.config.working_dir or record.image.working_directory or "/"
-    return record.config.working_dir or _cover(record, folder) or str(folder / "work")
-
-
-def _cover(record: ContainerRecord, folder: PurePath) -> str:
-    """The volume that lies over the way to `folder`, and takes its place; empty if none does.
-
-    Such as one at /tmp, where the node keeps its files below /tmp.
-    """
-    targets = [mount.container_path for mount in record.config.mounts]
-    return max((t for t in targets if folder.is_relative_to(t)), key=len, default="")
+    home = isolation.HOME if sandbox.isolated else str(folder / "work")
+    return record.config.working_dir or home
 
 
 def stop_signal(config: cri.ContainerConfig, of_image: str = "") -> int:
@@ -134,35 +130,6 @@ def stop_signal(config: cri.ContainerConfig, of_image: str = "") -> int:
     return int(signal.Signals[name])
 
 
-def _binds(
-    record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath, own_mounts: bool
-) -> tuple[Bind, ...]:
-    binds = [
-        Bind(mount.host_path, mount.container_path, mount.readonly)
-        for mount in record.config.mounts
-    ]
-    if own_mounts:
-        if not record.image and not _cover(record, folder):
-            # Bound upon themselves, they are seen though the shim hides what is around them.
-            binds += [Bind(str(folder / name), str(folder / name)) for name in ("tmp", "work")]
-        taken = {bind.target for bind in binds}
-        for name, target, present in (
-            ("resolv.conf", pod_files.RESOLV_CONF, sandbox.has_resolver),
-            ("hosts", pod_files.HOSTS, not sandbox.host_network),
-        ):
-            if present and target not in taken:
-                binds.append(Bind(str(folder / name), target))
-    return tuple(binds)
-
-
-def _root(record: ContainerRecord, folder: PurePath) -> ImageRoot | None:
-    if record.image is None:
-        return None
-    changes = str(folder / f"changes-{record.id}")
-    privileged = record.config.linux.security_context.privileged
-    return ImageRoot(record.image.layers, changes, privileged)
-
-
 def _user(record: ContainerRecord) -> int | None:
     if record.image:
         return record.image.user.uid
@@ -178,3 +145,12 @@ def _group(record: ContainerRecord) -> int | None:
         return record.image.user.gid
     # A user without a group of its own runs with the group 0, as in container engines.
     return 0 if security.HasField("run_as_user") else None
+
+
+def _groups(record: ContainerRecord) -> tuple[int, ...]:
+    security, primary = record.config.linux.security_context, _group(record)
+    # With the primary group, so that a setgid program cannot shed it (CVE-2022-2989).
+    groups = [*(() if primary is None else (primary,)), *security.supplemental_groups]
+    if record.image and security.supplemental_groups_policy == cri.Merge:
+        groups += record.image.user.groups
+    return tuple(dict.fromkeys(groups))

@@ -1,8 +1,9 @@
-"""Which isolation levels this node offers, and what each of them lacks. Pure."""
+"""Which isolation levels this node offers, and what each of them lacks."""
 
 from collections.abc import Mapping
 
 from podling.node.isolation_levels import CONTAINER, LEVELS, PROCESS, Feature
+from podling.node.runtime.cri import seccomp_profiles
 
 _OFFERED = {"none": LEVELS[:1], "user": LEVELS[:2], "root": LEVELS}
 """By the way in which the shim can create namespaces."""
@@ -23,13 +24,13 @@ def _lacking(level: str, capabilities: Mapping[str, str]) -> list[Feature]:
         Feature.USER_IDS: root or namespaces,
         Feature.SUPPLEMENTAL_GROUPS: root,
         Feature.PRIVILEGES: administrator,
-        Feature.MOUNT_PROPAGATION: False,
+        Feature.MOUNT_PROPAGATION: administrator and capabilities["propagation"] == "shared",
         Feature.IPC_SYSCTLS: root and namespaces,
         Feature.NETWORK_NAMESPACE: level == CONTAINER and "network_namespace" in capabilities,
         Feature.USER_NAMESPACE: False,
         Feature.CPU_LIMITS: "cpu" in capabilities.get("cgroup_controllers", ""),
         Feature.MEMORY_LIMITS: "memory" in capabilities.get("cgroup_controllers", ""),
-        Feature.SECCOMP: True,
+        Feature.SECCOMP: seccomp_profiles.is_supported(),
         Feature.SECURITY_MODULES: False,
     }
     return [feature for feature, found in present.items() if not found]

@@ -35,10 +35,15 @@ def withheld(security: cri.LinuxContainerSecurityContext) -> tuple[int, ...]:
     """The numbers of those that the container may never have. Raises CriError."""
     if security.privileged:
         return ()
+    allowed = kept(security)
+    return tuple(number for number, name in enumerate(NAMES) if name not in allowed)
+
+
+def kept(security: cri.LinuxContainerSecurityContext) -> frozenset[str]:
+    """The names of those that a container has unless it is privileged. Raises CriError."""
     added = _names(security.capabilities.add_capabilities)
     dropped = _names(security.capabilities.drop_capabilities)
-    kept = (DEFAULT - dropped) | added if "ALL" in dropped else (DEFAULT | added) - dropped
-    return tuple(number for number, name in enumerate(NAMES) if name not in kept)
+    return (DEFAULT - dropped) | added if "ALL" in dropped else (DEFAULT | added) - dropped
 
 
 def _names(given: Iterable[str]) -> frozenset[str]:

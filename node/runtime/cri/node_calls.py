@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 from importlib import metadata
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.isolation_levels import PROCESS, default_level
 from podling.node.runtime.cri import levels
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
@@ -34,8 +35,10 @@ class NodeCalls:
         `mount_namespace_reason` (why `none`), `cgroup_controllers`, `cgroup_reason`."""
         offered = levels.available(self._shim.capabilities)
         response = cri.StatusResponse(
-            runtime_handlers=[cri.RuntimeHandler(name=name) for name in ("", *offered)],
-            features=cri.RuntimeFeatures(),
+            runtime_handlers=[
+                _handler(name, name or default_level(offered)) for name in ("", *offered)
+            ],
+            features=cri.RuntimeFeatures(supplemental_groups_policy=True),
         )
         response.status.conditions.extend(
             [
@@ -44,7 +47,9 @@ class NodeCalls:
             ]
         )
         if request.verbose:
-            response.info["capabilities"] = json.dumps(self._shim.capabilities)
+            response.info["capabilities"] = json.dumps(
+                {**self._shim.capabilities, "levels": offered}
+            )
         return response
 
     async def RuntimeConfig(self, request: cri.RuntimeConfigRequest) -> cri.RuntimeConfigResponse:
@@ -62,6 +67,11 @@ class NodeCalls:
             except NetworkError as error:
                 raise CriError("invalid_argument", str(error)) from None
         return cri.UpdateRuntimeConfigResponse()
+
+
+def _handler(name: str, level: str) -> cri.RuntimeHandler:
+    features = cri.RuntimeHandlerFeatures(recursive_read_only_mounts=level != PROCESS)
+    return cri.RuntimeHandler(name=name, features=features)
 
 
 def _condition(name: str, reason: str, trouble: str) -> cri.RuntimeCondition:

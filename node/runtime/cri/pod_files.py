@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-RESOLV_CONF = "/etc/resolv.conf"
-HOSTS = "/etc/hosts"
+NAMES = ("hostname", "hosts", "resolv.conf")
+"""In the sandbox's folder, and in /etc of its containers."""
 
 
 def resolv_conf(servers: Sequence[str], searches: Sequence[str], options: Sequence[str]) -> str:

@@ -4,6 +4,8 @@ Combines the records (what was requested; this process's own files) with the pro
 (what happened; the shim's). Every change of a container's state becomes an event once.
 """
 
+from collections.abc import Collection
+
 from podling.aiokit.clock import WallClock
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import statuses
@@ -91,8 +93,20 @@ class PodTable:
         self._emit(record.id, record.id, cri.CONTAINER_CREATED_EVENT)
         self._emit(record.id, record.id, cri.CONTAINER_STARTED_EVENT)
 
-    def sandbox_stopped(self, record: SandboxRecord) -> None:
+    def stop_sandbox(self, record: SandboxRecord) -> None:
+        record.ready, record.addresses = False, ()
+        self.files.save_sandbox(record)
         self._emit(record.id, record.id, cri.CONTAINER_STOPPED_EVENT)
+
+    def set_sandboxes(self, held: Collection[str]) -> list[str]:
+        """Stop those whose namespaces are not `held` by the shim any more.
+
+        Returns their ids, and those that the shim holds for no sandbox.
+        """
+        ready = {each.id for each in self.sandboxes() if each.ready and each.isolated}
+        for sandbox_id in ready.difference(held):
+            self.stop_sandbox(self._sandboxes[sandbox_id])
+        return sorted(ready.symmetric_difference(held))
 
     def drop_sandbox(self, record: SandboxRecord) -> None:
         if self._sandboxes.pop(record.id, None) is not None:

@@ -3,15 +3,16 @@
     STATE_DIR/sandboxes/ID/sandbox.json        SandboxRecord
                           /container-CID.json  ContainerRecord
                           /resolv.conf, hosts  what its containers see there
-                          /tmp, /work          its temporary folder, and its working folder
-                          /mounts-CID          an empty folder on which mounts are built
+                          /tmp, /work          its temporary and working folders at level `process`
                           /changes-CID         what it wrote over its image
 
 Configurations may hold secrets (environment variables), hence files are 0600.
 """
 
 import base64
+import contextlib
 import os
+import shutil
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
@@ -55,15 +56,19 @@ class RecordFiles:
         """Its folders and files. Raises OSError."""
         folder = self.folder(record.id)
         folder.mkdir(mode=0o711)
-        (folder / "tmp").mkdir(mode=0o700)
-        (folder / "work").mkdir(mode=0o700)
-        if record.has_resolver:
-            dns = record.config.dns_config
-            text = pod_files.resolv_conf(dns.servers, dns.searches, dns.options)
-            (folder / "resolv.conf").write_text(text)
-        if not record.host_network:
-            text = pod_files.hosts(record.config.hostname, record.addresses)
-            (folder / "hosts").write_text(text)
+        for name in () if record.isolated else ("tmp", "work"):
+            (folder / name).mkdir(mode=0o700)
+        dns = record.config.dns_config
+        resolver = pod_files.resolv_conf(dns.servers, dns.searches, dns.options)
+        hosts = pod_files.hosts(record.config.hostname, record.addresses)
+        texts = {
+            "resolv.conf": resolver or _of_node("resolv.conf"),
+            "hosts": _of_node("hosts") if record.host_network else hosts,
+            "hostname": f"{record.config.hostname or os.uname().nodename}\n",
+        }
+        for name in pod_files.NAMES if record.isolated else ():
+            (folder / name).write_text(texts[name])
+            (folder / name).chmod(0o644)
         self.save_sandbox(record)
 
     def save_sandbox(self, record: SandboxRecord) -> None:
@@ -87,6 +92,8 @@ class RecordFiles:
             "log_path": record.log_path,
             "started": record.started,
             "image": record.image and asdict(record.image),
+            "seccomp": record.seccomp,
+            "image_volumes": record.image_volumes,
         }
         write_json(self.record_path(record.sandbox_id, record.id), values)
 
@@ -112,6 +119,22 @@ class RecordFiles:
 
     def record_path(self, sandbox_id: str, container_id: str) -> Path:
         return self.folder(sandbox_id) / f"container-{container_id}.json"
+
+
+def remove_tree(folder: Path) -> None:
+    """Remove what containers wrote, also directories that they made read-only. Blocks."""
+    shutil.rmtree(folder, ignore_errors=True)
+    for parent, names, _ in os.walk(folder):
+        for path in (Path(parent, name) for name in names):
+            if not path.is_symlink():
+                with contextlib.suppress(OSError):
+                    path.chmod(0o700)
+    shutil.rmtree(folder, ignore_errors=True)
+
+
+def _of_node(name: str) -> str:
+    path = Path("/etc", name)
+    return path.read_text(errors="replace") if path.exists() else ""
 
 
 def _sandbox(path: Path) -> SandboxRecord:
@@ -142,6 +165,8 @@ def _container(path: Path, sandbox_id: str) -> ContainerRecord:
             log_path=str(values["log_path"]),
             started=bool(values["started"]),
             image=_image(values.get("image")),
+            seccomp=str(values.get("seccomp", "")),
+            image_volumes=dict(values.get("image_volumes", {})),
         )
     except (KeyError, TypeError, ValueError, DecodeError) as error:
         raise damaged(path, f"{type(error).__name__}: {error}") from None

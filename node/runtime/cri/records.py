@@ -3,8 +3,8 @@
 Whether a container runs is not here: the shim knows that.
 """
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import User
@@ -42,15 +42,14 @@ class SandboxRecord:
     """The isolation level that the handler meant."""
 
     @property
+    def isolated(self) -> bool:
+        """Whether it has namespaces, which the shim holds."""
+        return self.level != PROCESS
+
+    @property
     def host_network(self) -> bool:
         options = self.config.linux.security_context.namespace_options
         return options.network == cri.NODE
-
-    @property
-    def has_resolver(self) -> bool:
-        """Whether it has a resolver file of its own: one with nothing in it finds no name."""
-        dns = self.config.dns_config
-        return bool(dns.servers or dns.searches or dns.options)
 
 
 @dataclass(slots=True)
@@ -68,3 +67,7 @@ class ContainerRecord:
     """Whether its start was requested from the shim."""
     image: ContainerImage | None = None
     """None if it sees the node's files."""
+    seccomp: str = ""
+    """Its compiled seccomp profile, in hexadecimal; empty: unconfined."""
+    image_volumes: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """Mount point -> the layers of the image that is mounted there."""

@@ -1,5 +1,6 @@
 """Wiring of the CRI server: a component of the node agent's process."""
 
+import contextlib
 import logging
 import os
 import random
@@ -160,6 +161,13 @@ class RuntimeServer:
         for process_id in self._table.set_processes(processes):
             # Its record went while the shim was away: no request will refer to it.
             self._tasks.spawn(self._drop_process(process_id), name="drop-process")
+        for sandbox_id in self._table.set_sandboxes(self._shim.sandboxes):
+            self._tasks.spawn(self._drop_sandbox(sandbox_id), name="drop-sandbox")
+
+    async def _drop_sandbox(self, sandbox_id: str) -> None:
+        await self._network.detach(sandbox_id)
+        with contextlib.suppress(ShimGone):
+            await self._shim.delete_sandbox(sandbox_id)
 
     async def _drop_process(self, process_id: str) -> None:
         log.warning("ending process %s, which belongs to no container", process_id)

@@ -1,7 +1,7 @@
 """CRI's calls about pod sandboxes."""
 
+import contextlib
 import logging
-import shutil
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Executor
 from functools import partial
@@ -10,14 +10,16 @@ from pathlib import Path
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import default_level
-from podling.node.runtime.cri import levels, statuses
+from podling.node.runtime.cri import isolation, levels, statuses
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.pod_table import PodTable
+from podling.node.runtime.cri.record_files import remove_tree
 from podling.node.runtime.cri.records import SandboxRecord
-from podling.node.runtime.cri.shim_client import ShimClient
+from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.protocol import ShimError
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.streaming_server import StreamingServer
 
@@ -62,6 +64,7 @@ class SandboxCalls:
 
     async def RunPodSandbox(self, request: cri.RunPodSandboxRequest) -> cri.RunPodSandboxResponse:
         self._check(request)
+        isolation.check_sandbox(request.config)
         record = SandboxRecord(
             id=self._ids().replace("-", ""),
             config=request.config,
@@ -76,11 +79,16 @@ class SandboxCalls:
             except NetworkError as error:
                 raise CriError("unavailable", f"no address for the pod: {error}") from None
         try:
+            if record.isolated:
+                lacking = levels.available(self._shim.capabilities)[record.level]
+                spec = isolation.sandbox_spec(record.config, "", lacking)
+                await self._shim.create_sandbox(record.id, spec)
+            self._check(request)  # Again: the same request may have overtaken this one.
             self._table.files.make_sandbox(record)
-        except OSError as error:
-            await self._network.detach(record.id)
+        except (OSError, CriError, ShimError, ShimGone) as error:
+            await self._release(record.id)
             self._remove_folder(self._table.files.folder(record.id))
-            raise CriError("unknown", f"cannot make the pod's folder: {error}") from None
+            raise CriError("unavailable" if self._shim.trouble else "unknown", str(error)) from None
         self._table.add_sandbox(record)
         return cri.RunPodSandboxResponse(pod_sandbox_id=record.id)
 
@@ -184,12 +192,15 @@ class SandboxCalls:
         for container in self._table.containers(record.id):
             await self._containers.stop(container, grace=0)
         self._containers.cgroups.remove(record.id)
-        if not record.ready:
-            return
-        await self._network.detach(record.id)
-        record.ready, record.addresses = False, ()
-        self._table.files.save_sandbox(record)
-        self._table.sandbox_stopped(record)
+        if record.ready:
+            await self._release(record.id)
+        if record.ready:  # Unless another call has stopped it meanwhile.
+            self._table.stop_sandbox(record)
+
+    async def _release(self, sandbox_id: str) -> None:
+        await self._network.detach(sandbox_id)
+        with contextlib.suppress(ShimGone):  # Then it is deleted when the shim is back.
+            await self._shim.delete_sandbox(sandbox_id)
 
     def _remove_folder(self, folder: Path) -> None:
-        self._remover.submit(shutil.rmtree, folder, ignore_errors=True)
+        self._remover.submit(remove_tree, folder)

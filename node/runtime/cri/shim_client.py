@@ -20,6 +20,7 @@ from podling.node.runtime.shim.protocol import (
     ProcessRecord,
     ProcessSpec,
     ProtocolError,
+    SandboxSpec,
     ShimError,
 )
 
@@ -56,6 +57,8 @@ class ShimClient:
         self.trouble = "not connected yet"
         """Why the shim cannot be used, for people; empty when it can."""
         self.capabilities: dict[str, str] = {}
+        self.sandboxes: frozenset[str] = frozenset()
+        """The ids of those that the shim had at the last snapshot."""
 
     async def start(self, timeout: float) -> None:
         """Returns when connected. Raises ShimGone after `timeout` seconds."""
@@ -69,6 +72,12 @@ class ShimClient:
     async def stop(self) -> None:
         await self._tasks.close()
         self._disconnected()
+
+    async def create_sandbox(self, sandbox_id: str, spec: SandboxSpec) -> None:
+        await self._call("create_sandbox", id=sandbox_id, spec=asdict(spec))
+
+    async def delete_sandbox(self, sandbox_id: str) -> None:
+        await self._call("delete_sandbox", id=sandbox_id)
 
     async def start_process(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
         """Raises ShimError or ShimGone, as all calls here do."""
@@ -217,6 +226,7 @@ class ShimClient:
 
     def _snapshot(self, message: dict[str, Any]) -> None:
         records = [protocol.record_from_json(item) for item in message["result"]["processes"]]
+        self.sandboxes = frozenset(message["result"]["sandboxes"])
         self._on_snapshot(records)
         self.trouble = ""
         self._backoff.reset()

@@ -8,8 +8,7 @@
     or a JSON object on `status` <--- what failed; then the child exits 126, 127 or 128
 
 The record is on disk before a line of the command runs: even after a crash, its processes can be
-found again. All signals are blocked across the fork, because a signal taken by the child would be
-written into the shim's own wake-up pipe.
+found again. In a sandbox the fork only joins the namespaces and forks the child as its sibling.
 """
 
 import contextlib
@@ -19,16 +18,16 @@ import json
 import os
 import signal
 import socket
+import stat
 import termios
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
 from podling.node.runtime.shim import linux, resources
-from podling.node.runtime.shim.isolation import image_root, mount_namespace
-from podling.node.runtime.shim.isolation.mount_namespace import Way
-from podling.node.runtime.shim.isolation.mount_plan import MountPlan
-from podling.node.runtime.shim.protocol import Bind, ImageRoot, Resources
+from podling.node.runtime.shim.isolation import privileges
+from podling.node.runtime.shim.isolation.namespaces import Namespaces
+from podling.node.runtime.shim.protocol import ProcessSpec
 from podling.node.runtime.shim.sockets import seccomp
 
 EXIT_SETUP = 128
@@ -41,30 +40,12 @@ EXIT_NOT_EXECUTABLE = 126
 class ChildPlan:
     """Everything the child needs, worked out before the fork."""
 
-    argv: tuple[str, ...]
-    env: dict[str, str]
-    cwd: str
+    spec: ProcessSpec
+    namespaces: Namespaces | None
+    """None: it stays in the shim's."""
     stdin: int
     stdout: int
     stderr: int
-    way: Way
-    resources: Resources
-    mounts: MountPlan | None = None
-    scratch: str = ""
-    root: ImageRoot | None = None
-    binds: tuple[Bind, ...] = ()
-    """What is mounted into `root`; without one, `mounts` has it."""
-    join: int = 0
-    """Process whose mount namespace to enter; 0: none."""
-    user: int | None = None
-    group: int | None = None
-    groups: tuple[int, ...] = ()
-    no_new_privileges: bool = False
-    withheld: tuple[int, ...] = ()
-    terminal: bool = False
-    """`stdin` is a terminal, which becomes the one that controls the session."""
-    address: str = ""
-    """Have the shim look at the addresses of its sockets: see `socket_keeper`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,21 +65,25 @@ def fork(plan: ChildPlan) -> Child:
     """Make a child that has everything but its go. Raises OSError if the fork fails."""
     status_read, status_write = os.pipe2(os.O_CLOEXEC)
     go_read, go_write = os.pipe2(os.O_CLOEXEC)
-    calls, calls_child = socket.socketpair() if plan.address else (None, None)
-    shim = os.getpid()
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+    pid_read, pid_write = os.pipe2(os.O_CLOEXEC)
+    calls, calls_child = socket.socketpair() if plan.spec.address else (None, None)
     try:
-        pid = os.fork()
+        pid = linux.fork()
         if pid == 0:
-            # Otherwise a dead shim would leave a child that waits for ever.
-            os.close(go_write)
-            _become(plan, shim, go_read, status_write, calls_child)
+            _become(plan, pid_write, go_read, status_write, calls_child)
+    except OSError:
+        for fd in (status_read, go_write, pid_read):
+            os.close(fd)
+        raise
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        os.close(pid_write)
         os.close(status_write)
         os.close(go_read)
         if calls_child is not None:
             calls_child.close()
+    if plan.namespaces is not None:
+        pid = int(os.read(pid_read, 16) or pid)  # Without a sibling, the fork reports its failure.
+    os.close(pid_read)
     os.set_blocking(status_read, False)
     return Child(pid, status_read, go_write, calls)
 
@@ -114,22 +99,31 @@ def failure(report: bytes) -> str:
 
 
 def _become(
-    plan: ChildPlan, shim: int, go: int, status: int, calls: socket.socket | None
+    plan: ChildPlan, pid_pipe: int, go: int, status: int, calls: socket.socket | None
 ) -> NoReturn:
     code, message = EXIT_SETUP, ""
+    is_root = os.getuid() == 0
     try:
+        if plan.namespaces is not None and (sibling := plan.namespaces.fork()):
+            os.write(pid_pipe, b"%d" % sibling)
+            os._exit(0)
         os.setsid()
         linux.die_with_parent()
-        _surround(plan, calls)
+        _isolate(plan)
+        # Through /proc/self/fd, the working directory or the command could name the node's files.
+        linux.close_all_but([go, status, *([calls.fileno()] if calls else [])])
+        # Before the user changes: the way to the folder may be closed to the new one.
+        os.chdir(plan.spec.cwd)
+        if calls is not None:
+            _have_sockets_watched(calls)
         _reset_signals()
-        linux.die_with_parent()
-        if os.getppid() != shim or os.read(go, 1) != b"g":
+        if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)
-        code, message = _exec(plan.argv, plan.env)
-    except OSError as error:
-        message = _describe(error)
+        linux.forbid_tracing()  # This copy of the shim's memory has other pods' secrets.
+        privileges.drop(plan.spec, switch_user=is_root)
+        code, message = _exec(plan.spec.argv, plan.spec.env)
     except BaseException as error:  # noqa: BLE001 - the last frame of this process
-        message = f"{type(error).__name__}: {error}"
+        message = linux.describe(error)
     finally:
         try:
             os.write(status, json.dumps({"message": message}).encode()[:4000])
@@ -137,39 +131,17 @@ def _become(
             os._exit(code)
 
 
-def _surround(plan: ChildPlan, calls: socket.socket | None) -> None:
-    resources.enter(plan.resources)
-    for fd, number in ((plan.stdin, 0), (plan.stdout, 1), (plan.stderr, 2)):
+def _isolate(plan: ChildPlan) -> None:
+    resources.enter(plan.spec.resources)
+    for number, fd in enumerate((plan.stdin, plan.stdout, plan.stderr)):
         os.dup2(fd, number)
-    if plan.terminal:
+        own = plan.spec.terminal or stat.S_ISFIFO(os.fstat(fd).st_mode)
+        if own and plan.spec.user and os.getuid() == 0:
+            os.fchown(fd, plan.spec.user, -1)  # So that it can open /dev/stdout.
+    if plan.spec.terminal:
         fcntl.ioctl(0, termios.TIOCSCTTY, 0)
-        if plan.user is not None:
-            os.fchown(0, plan.user, -1)
-    linux.close_on_exec_from(3)
-    if plan.join:
-        mount_namespace.join(plan.join, plan.way)
-    elif plan.root is not None:
-        image_root.enter(plan.way, plan.root, plan.binds, plan.cwd)
-    elif plan.mounts is not None:
-        mount_namespace.enter(plan.way, plan.mounts, plan.scratch)
-    # Before the user changes: the way to the folder may be closed to the new one.
-    os.chdir(plan.cwd)
-    if calls is not None:
-        _have_sockets_watched(calls)
-    _become_user(plan)
-
-
-def _become_user(plan: ChildPlan) -> None:
-    if os.geteuid() == 0:  # Other users have none after the exec.
-        _withhold(plan.withheld)
-    if plan.group is not None or plan.groups:
-        os.setgroups(plan.groups)
-    if plan.group is not None:
-        os.setresgid(plan.group, plan.group, plan.group)
-    if plan.user is not None:
-        os.setresuid(plan.user, plan.user, plan.user)
-    if plan.no_new_privileges:
-        linux.forbid_new_privileges()
+    if plan.namespaces is not None:
+        plan.namespaces.enter_root()
 
 
 def _have_sockets_watched(calls: socket.socket) -> None:
@@ -180,17 +152,8 @@ def _have_sockets_watched(calls: socket.socket) -> None:
         os.close(listener)
 
 
-def _withhold(capabilities: Sequence[int]) -> None:
-    for number in capabilities:
-        try:
-            linux.withhold_capability(number)
-        except OSError as error:
-            # This kernel does not know it, or the shim may withhold nothing and has few itself.
-            if error.errno not in (errno.EINVAL, errno.EPERM):
-                raise
-
-
 def _reset_signals() -> None:
+    signal.set_wakeup_fd(-1)
     # Python ignores SIGPIPE and SIGXFSZ, and exec keeps what is ignored.
     for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGTERM, signal.SIGINT, signal.SIGCHLD):
         signal.signal(number, signal.SIG_DFL)
@@ -216,8 +179,3 @@ def _exec(argv: Sequence[str], env: dict[str, str]) -> tuple[int, str]:
         return EXIT_NOT_EXECUTABLE, f'exec: "{name}": {refused.strerror}'.lower()
     where = "no such file or directory" if "/" in name else "executable file not found in $PATH"
     return EXIT_NOT_FOUND, f'exec: "{name}": {where}'
-
-
-def _describe(error: OSError) -> str:
-    text = error.strerror or str(error)
-    return f"{text}: {error.filename}" if error.filename else text

@@ -2,37 +2,55 @@
 
 They are called between fork and exec, hence the handle is loaded with the module: loading a library
 there would be slow and could deadlock. Every function raises `OSError` with the kernel's errno.
-Numbers: linux/prctl.h, linux/sched.h, linux/mount.h, linux/close_range.h.
+Numbers: linux/prctl.h, linux/sched.h, linux/mount.h, linux/capability.h.
 """
 
 import ctypes
+import gc
 import os
 import signal
 import struct
+from collections.abc import Iterable
 
 PR_SET_PDEATHSIG = 1
+PR_SET_DUMPABLE = 4
+PR_SET_SECCOMP = 22
 PR_CAPBSET_DROP = 24
 PR_SET_NO_NEW_PRIVS = 38
 PR_SET_CHILD_SUBREAPER = 36
 
+CLONE_PARENT = 0x00008000
 CLONE_NEWNS = 0x00020000
+CLONE_NEWUTS = 0x04000000
+CLONE_NEWIPC = 0x08000000
 CLONE_NEWUSER = 0x10000000
+CLONE_NEWPID = 0x20000000
 
 MS_RDONLY = 1
 MS_NOSUID = 2
 MS_NODEV = 4
 MS_NOEXEC = 8
-MS_REMOUNT = 32
-MS_BIND = 4096
+MS_RESTRICTED = MS_NOSUID | MS_NODEV | MS_NOEXEC
 MS_REC = 16384
 MS_PRIVATE = 1 << 18
+MS_SLAVE = 1 << 19
+MS_SHARED = 1 << 20
 MNT_DETACH = 2
 
-_CLOSE_RANGE = 436  # the same number on every architecture, as all calls since 424
-_CLOSE_RANGE_CLOEXEC = 4
+_AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = -100, 0x1000, 0x8000
+_OPEN_TREE_CLONE = 1
+_MOVE_MOUNT_F_EMPTY_PATH, _MOVE_MOUNT_T_SYMLINKS = 0x4, 0x10
+_SECCOMP_MODE_FILTER = 2
+_CAPABILITY_VERSION_3 = 0x20080522
+
+_OPEN_TREE = 428  # the same number on every architecture, as all calls since 424
+_MOVE_MOUNT = 429
+_CLOSE_RANGE = 436
+_MOUNT_SETATTR = 442
 _PIDFD_GETFD = 438
 _PROCESS_VM_READV = {"x86_64": 310, "aarch64": 270}.get(os.uname().machine, -1)
 _PROCESS_VM_WRITEV = _PROCESS_VM_READV + 1
+_CLONE = {"x86_64": 56, "aarch64": 220, "riscv64": 220}.get(os.uname().machine, -1)
 _PIVOT_ROOT = {"x86_64": 155, "aarch64": 41, "riscv64": 41}
 
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -61,10 +79,60 @@ def withhold_capability(number: int) -> None:
     _check(_libc.prctl(PR_CAPBSET_DROP, number, 0, 0, 0), "prctl(PR_CAPBSET_DROP)")
 
 
-def close_on_exec_from(first: int) -> None:
-    """Mark every descriptor from `first` up close-on-exec; a kernel without the call is let be."""
-    _libc.syscall(_CLOSE_RANGE, ctypes.c_uint(first), ctypes.c_uint(0xFFFFFFFF),
-                  ctypes.c_uint(_CLOSE_RANGE_CLOEXEC))  # fmt: skip
+def remove_capabilities(numbers: Iterable[int]) -> None:
+    """Remove them from the effective and permitted sets, and empty the inheritable set."""
+    header = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION_3, 0)
+    sets = (ctypes.c_uint32 * 6)()  # effective, permitted, inheritable: low halves, then high
+    _check(_libc.capget(header, sets), "capget")
+    mask = sum(1 << number for number in numbers)
+    for first, removed in ((0, mask), (3, mask >> 32)):
+        sets[first] &= ~removed
+        sets[first + 1] &= ~removed
+        sets[first + 2] = 0
+    _check(_libc.capset(header, sets), "capset")
+
+
+def forbid_tracing() -> None:
+    """Until the next exec, reading this process's memory takes CAP_SYS_PTRACE."""
+    _check(_libc.prctl(PR_SET_DUMPABLE, 0, 0, 0, 0), "prctl(PR_SET_DUMPABLE)")
+
+
+def load_seccomp_filter(program: bytes) -> None:
+    """`program` is classic BPF. Needs CAP_SYS_ADMIN, or `forbid_new_privileges` before."""
+    buffer = ctypes.create_string_buffer(program)
+    header = struct.pack("HP", len(program) // 8, ctypes.addressof(buffer))
+    _check(_libc.prctl(PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, header, 0, 0), "seccomp")
+
+
+def fork() -> int:
+    """As `os.fork`, but the child has all signals blocked and collects no garbage.
+
+    Its signals would reach the parent's wake-up pipe, and a collection would copy most pages.
+    """
+    before, pid = ctypes.create_string_buffer(128), -1
+    _libc.pthread_sigmask(signal.SIG_BLOCK, b"\xff" * 128, before)
+    try:
+        pid = os.fork()
+    finally:
+        if pid == 0:
+            gc.disable()
+        else:
+            _libc.pthread_sigmask(signal.SIG_SETMASK, before, None)
+    return pid
+
+
+def fork_sibling(namespaces: int = 0) -> int:
+    """Fork a child of this process's parent, in new `namespaces`. Call it in a `fork` only."""
+    return syscall(_CLONE, CLONE_PARENT | signal.SIGCHLD | namespaces, 0, 0, 0, 0)
+
+
+def close_all_but(kept: Iterable[int]) -> None:
+    """Close every other descriptor from 3 up."""
+    first = 3
+    for fd in (*sorted(kept), os.sysconf("SC_OPEN_MAX")):
+        if _libc.syscall(_CLOSE_RANGE, first, fd - 1, 0):  # empty, or before Linux 5.9
+            os.closerange(first, fd)
+        first = fd + 1
 
 
 def unshare(flags: int) -> None:
@@ -76,6 +144,13 @@ def set_namespace(fd: int, kind: int) -> None:
     _check(_libc.setns(fd, kind), "setns")
 
 
+def join_namespaces(paths: Iterable[str]) -> None:
+    """Enter them in this order. All are opened first: entering one can put others out of reach."""
+    for fd in [os.open(path, os.O_RDONLY) for path in paths]:
+        set_namespace(fd, 0)
+        os.close(fd)
+
+
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:
     result = _libc.mount(
         os.fsencode(source), os.fsencode(target), kind.encode(), ctypes.c_ulong(flags),
@@ -84,26 +159,55 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = 
     _check(result, "mount", target)
 
 
-def unmount(target: str, flags: int) -> None:
-    _check(_libc.umount2(os.fsencode(target), flags), "umount", target)
+def clone_tree(path: str) -> int:
+    """A descriptor of a detached, recursive bind mount of `path` (open_tree(2))."""
+    flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
+    tree: int = _libc.syscall(_OPEN_TREE, _AT_FDCWD, os.fsencode(path), flags)
+    _check(min(tree, 0), "open_tree", path)
+    return tree
+
+
+def attach_tree(tree: int, target: str) -> None:
+    """Mount what `clone_tree` returned."""
+    flags = _MOVE_MOUNT_F_EMPTY_PATH | _MOVE_MOUNT_T_SYMLINKS
+    result = _libc.syscall(_MOVE_MOUNT, tree, b"", _AT_FDCWD, os.fsencode(target), flags)
+    _check(result, "move_mount", target)
+
+
+def bind(source: str, target: str, *, read_only: bool = False) -> None:
+    """Mount `source`, with the mounts below it, at `target`."""
+    tree = clone_tree(source)
+    if read_only:
+        set_read_only(tree, recursive=True)
+    attach_tree(tree, target)
+    os.close(tree)
+
+
+def set_read_only(tree: int, *, recursive: bool) -> None:
+    """`tree` is a descriptor of a mount point."""
+    _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, MS_RDONLY, 0)
+
+
+def set_propagation(tree: int, propagation: int) -> None:
+    """MS_PRIVATE, MS_SLAVE or MS_SHARED, for all of its mounts."""
+    _set_mount_attributes(tree, _AT_RECURSIVE, 0, propagation)
+
+
+def _set_mount_attributes(tree: int, flags: int, attributes: int, propagation: int) -> None:
+    packed = struct.pack("4Q", attributes, 0, propagation, 0)
+    size = ctypes.c_size_t(len(packed))
+    result = _libc.syscall(_MOUNT_SETATTR, tree, b"", flags | _AT_EMPTY_PATH, packed, size)
+    _check(result, "mount_setattr (Linux 5.12)")
 
 
 def pivot_root(new_root: str) -> None:
-    """Make the mount point `new_root` this process's root.
-
-    Files of the old root that are open can still be mounted, until `drop_old_root`; no relative
-    path may be used in between.
-    """
+    """Make the mount point `new_root` the root, and detach the old one (pivot_root(2), NOTES)."""
     number = _PIVOT_ROOT.get(os.uname().machine)
     if number is None:
         raise OSError(38, "pivot_root is not known on this architecture")
     os.chdir(new_root)
     _check(_libc.syscall(number, b".", b"."), "pivot_root", new_root)
-
-
-def drop_old_root() -> None:
-    """Let go of what `pivot_root` left over the new root (pivot_root(2), its last note)."""
-    unmount(".", MNT_DETACH)
+    _check(_libc.umount2(b".", MNT_DETACH), "umount")
     os.chdir("/")
 
 
@@ -131,6 +235,14 @@ def syscall(number: int, *arguments: int | bytes) -> int:
     if result < 0:
         _check(result, f"syscall {number}")
     return result
+
+
+def describe(error: BaseException) -> str:
+    """An error's text for people, without Python's `[Errno 2]`."""
+    if not isinstance(error, OSError):
+        return f"{type(error).__name__}: {error}"
+    text = error.strerror or str(error)
+    return f"{text}: {error.filename}" if error.filename else text
 
 
 def _copy_memory(

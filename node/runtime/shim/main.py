@@ -18,10 +18,11 @@ from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import IdSource, random_uuid
 from podling.node.runtime.shim import leftovers, linux, process_table, resources
 from podling.node.runtime.shim.isolation import capabilities
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, StateError
 from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.node.runtime.shim.server import ShimServer
-from podling.node.runtime.shim.shim import HiddenFolder, Shim, ShimLimits
+from podling.node.runtime.shim.shim import Shim, ShimLimits
 
 log = logging.getLogger(__name__)
 
@@ -40,7 +41,7 @@ class ShimConfig:
     """Whether to give pods mounts of their own, where that is found to work."""
     cgroups: bool = True
     """Whether to give containers cgroups, where one is delegated."""
-    hidden: HiddenFolder | None = None
+    node_files: NodeFiles = field(default_factory=NodeFiles)
     """What containers do not see, where the machine lets mounts be made."""
     limits: ShimLimits = field(default_factory=ShimLimits)
     wall_clock: WallClock = system_wall_clock
@@ -98,7 +99,7 @@ async def _serve(
     server = ShimServer(config.socket_path, found.to_json() | cgroup)
     shim = Shim(
         config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,
-        server.tell_ended, config.hidden,
+        server.tell_ended, config.node_files,
     )  # fmt: skip
     shim.open(remembered)
     try:

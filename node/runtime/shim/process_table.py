@@ -6,11 +6,15 @@ The kernel does not hand out an id while any process still uses it as its sessio
 """
 
 import os
+import re
 import select
 import signal
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+
+_SIGTIMEDWAIT = b"128 " if os.uname().machine == "x86_64" else b"137 "
+_OCTAL = re.compile(r"\\([0-7]{3})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +118,35 @@ def environment_value(pid: int, name: str) -> str:
         if entry.startswith(wanted):
             return entry[len(wanted) :].decode(errors="replace")
     return ""
+
+
+def takes_default_action(pid: int, number: int) -> bool:
+    """Whether a process neither catches, ignores, blocks nor waits for a signal."""
+    try:
+        # sigwait(3) unblocks what it waits for, so that the masks do not show it.
+        calls = [Path(f"/proc/{pid}/syscall").read_bytes()]
+        status = Path(f"/proc/{pid}/status").read_bytes()
+        calls.append(Path(f"/proc/{pid}/syscall").read_bytes())
+    except OSError:
+        return False
+    masks = re.findall(rb"^Sig(?:Blk|Ign|Cgt):\s(\w+)", status, re.MULTILINE)
+    waits = any(call.startswith(_SIGTIMEDWAIT) for call in calls)
+    return not waits and not any(int(mask, 16) >> (number - 1) & 1 for mask in masks)
+
+
+def in_mount_namespace(pid: int, namespace: int) -> bool:
+    """Whether a living process is in the one that the descriptor `namespace` refers to."""
+    try:
+        return os.path.samestat(os.stat(f"/proc/{pid}/ns/mnt"), os.fstat(namespace))
+    except OSError:
+        return False
+
+
+def mounts() -> dict[str, str]:
+    """This process's mount points, each with the type of its file system."""
+    with open("/proc/self/mounts", "rb") as file:
+        rows = [os.fsdecode(line).split(" ") for line in file]
+    return {_OCTAL.sub(lambda match: chr(int(match[1], 8)), row[1]): row[2] for row in rows}
 
 
 def boot_id() -> str:

@@ -4,14 +4,15 @@ A frame is four bytes of length (big-endian) and a JSON object. The shim sends f
 
     <- {"shim": 1, "capabilities": {...}}
     -> {"call": 1, "do": "watch"}
-    <- {"call": 1, "result": {"processes": [...]}}       every process the shim remembers
+    <- {"call": 1, "result": {"processes": [...], "sandboxes": [...]}}     all that the shim has
     -> {"call": 2, "do": "start", "id": "c1", "spec": {"argv": ["sleep", "9"], ...}}
     <- {"call": 2, "result": {"process": {"id": "c1", "pid": 4711, ...}}}
     <- {"exited": {"id": "c1", "exit_code": 0, ...}}      to every connection that watches
     <- {"call": 3, "error": {"code": "not_found", "message": "..."}}
 
-`do` is one of `watch`, `start`, `stop`, `exec`, `attach`, `resize`, `forget`, `reopen_log` and
-`cancel`. Answers come in any order; `call` has the request's number.
+`do` is one of `watch`, `start`, `stop`, `exec`, `attach`, `resize`, `forget`, `reopen_log`,
+`create_sandbox`, `delete_sandbox` and `cancel`. Answers come in any order;
+`call` has the request's number.
 
 Descriptors may come with the first byte of a connection: standard input, output and error of the
 one `exec` or `attach` that is called over it. The command ends when its connection does.
@@ -22,7 +23,7 @@ import struct
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
 
-VERSION = 5
+VERSION = 6
 """Raised with every change that an older side would misread; both sides refuse another's."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
@@ -38,6 +39,11 @@ HEADER_SIZE = _LENGTH.size
 
 #: The address of the unknown: `internal` is everything that has no better name.
 ErrorCode = Literal["not_found", "exists", "invalid", "not_running", "start_failed", "internal"]
+
+#: Of mount events, as in mount_namespaces(7).
+Propagation = Literal["private", "slave", "shared"]
+#: Whose PID namespace a process is in.
+Pids = Literal["container", "pod", "node", "target"]
 
 
 class ProtocolError(Exception):
@@ -59,18 +65,45 @@ class Bind:
     source: str
     target: str
     read_only: bool = False
+    recursive_read_only: bool = False
+    """Mounts below it are read-only, too."""
+    propagation: Propagation = "private"
+    layers: tuple[str, ...] = ()
+    """Of an image, as in `Root`; then `source` is a relative path in that image."""
+    device: bool = False
+    """The source is a device that was assigned to the container."""
 
 
 @dataclass(frozen=True, slots=True)
-class ImageRoot:
-    """A root file system of the process's own, made of an image's unpacked layers."""
+class SandboxSpec:
+    """The namespaces that the containers of a pod share."""
 
-    layers: tuple[str, ...]
-    """Folders side by side in one folder, the highest layer first; they are never changed."""
-    changes: str
+    hostname: str = ""
+    """Empty: the node's."""
+    network: str = ""
+    """Path of a network namespace, which the sandbox keeps alive; empty: the node's."""
+    host_ipc: bool = False
+    shares_pids: bool = False
+    """It has a PID namespace for containers to join."""
+    sysctls: dict[str, str] = field(default_factory=dict)
+    """Only such as belong to its own namespaces: others would change the node."""
+
+
+@dataclass(frozen=True, slots=True)
+class Root:
+    """The root file system of a process in a sandbox."""
+
+    changes: str = ""
     """The folder for what the process writes; it need not exist."""
+    layers: tuple[str, ...] = ()
+    """An image's folders, side by side in one folder, the highest first; none: the node's files."""
+    home: str = ""
+    """A directory to create in it for the process's user."""
+    read_only: bool = False
     privileged: bool = False
-    """It sees all of the node's devices, and nothing of the kernel's files is kept from it."""
+    """It has all of the node's devices, and may write to /sys."""
+    masked_paths: tuple[str, ...] = ()
+    read_only_paths: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,11 +129,13 @@ class ProcessSpec:
     cwd: str
     log_path: str = ""
     """Where output goes, in CRI's log format; empty: nowhere."""
+    sandbox: str = ""
+    """The id of the one that it joins. Empty: it gets no namespaces, and `root` does not apply."""
+    root: Root = field(default_factory=Root)
     binds: tuple[Bind, ...] = ()
-    scratch: str = ""
-    """An empty folder of its own, on which mounts may be built; needed where `binds` are."""
-    root: ImageRoot | None = None
-    """None: it sees the node's files."""
+    pids: Pids = "node"
+    pid_target: str = ""
+    """With `pids="target"`, the id of a running process of the same sandbox."""
     user: int | None = None
     """User id to run as; None: the shim's own."""
     group: int | None = None
@@ -108,6 +143,8 @@ class ProcessSpec:
     no_new_privileges: bool = False
     withheld: tuple[int, ...] = ()
     """Numbers of the capabilities(7) that it can never have, also as root."""
+    seccomp: str = ""
+    """Its seccomp filter, classic BPF in hexadecimal; empty: none."""
     address: str = ""
     """The pod's address of a loopback device that other pods use, too: its sockets get this one
     when they ask for all addresses or for localhost. Empty: they are left alone."""
@@ -193,8 +230,8 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
                 **values,
                 "argv": tuple(values["argv"]),
                 "resources": Resources(**values.get("resources", {})),
-                "binds": tuple(Bind(**bind) for bind in values.get("binds", ())),
-                "root": _root(values.get("root")),
+                "binds": tuple(Bind(**_tuples(bind)) for bind in values.get("binds", ())),
+                "root": Root(**_tuples(values.get("root", {}))),
                 "groups": tuple(values.get("groups", ())),
                 "withheld": tuple(values.get("withheld", ())),
             }
@@ -203,8 +240,8 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
         raise ProtocolError(f"not a process specification: {error}") from None
 
 
-def _root(values: dict[str, Any] | None) -> ImageRoot | None:
-    return ImageRoot(**{**values, "layers": tuple(values["layers"])}) if values else None
+def _tuples(values: dict[str, Any]) -> dict[str, Any]:
+    return {name: tuple(each) if isinstance(each, list) else each for name, each in values.items()}
 
 
 def exec_from_json(values: dict[str, Any]) -> ExecSpec:

@@ -7,6 +7,7 @@ reported only when it is gone. There is no timer while no container is ending.
 """
 
 import asyncio
+import contextlib
 import logging
 import os
 import signal
@@ -23,6 +24,10 @@ UNKILLABLE = 2.0
 """Seconds after which an end is reported although something of it still hangs in the kernel."""
 RECHECK = 0.02
 """Seconds between looks at remains: no SIGCHLD comes for those that have another parent."""
+_NOT_FATAL = frozenset(
+    {signal.SIGCHLD, signal.SIGCONT, signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN,
+     signal.SIGTTOU, signal.SIGURG, signal.SIGWINCH}
+)  # fmt: skip
 
 
 class Reaper:
@@ -45,13 +50,20 @@ class Reaper:
         asyncio.get_running_loop().remove_signal_handler(signal.SIGCHLD)
 
     def add(self, process: Supervised) -> None:
+        """Call it before the process is given its go."""
         self._living[process.pid] = process
+        shares_pids = process.spec.sandbox and process.spec.pids != "container"
+        if shares_pids and not process.is_exec and not process.cgroup:
+            with contextlib.suppress(OSError):  # Its start has failed already.
+                process.mount_namespace = os.open(f"/proc/{process.pid}/ns/mnt", os.O_RDONLY)
 
     def signal(self, process: Supervised, number: int) -> bool:
         """Signal the first process; False if it has ended. Its id cannot have been used again:
         it is reaped here only."""
         if process.exit_status is not None:
             return False
+        if _survives_as_init(process, number):
+            process.fatal_signal, number = number, signal.SIGKILL
         os.kill(process.pid, number)
         return True
 
@@ -60,7 +72,7 @@ class Reaper:
         if process.exit_status is None:
             below = [] if process.cgroup else process_table.descendants(process.pid)
             os.kill(process.pid, signal.SIGKILL)
-            self._kill_each(below)
+            self._kill_each([-process.pid, *below])
         self._kill_remains(process)
 
     def kill_everything(self) -> None:
@@ -86,7 +98,8 @@ class Reaper:
             self._recheck.schedule(asyncio.get_running_loop().time() + RECHECK)
 
     def _reaped(self, process: Supervised, status: int) -> None:
-        process.exit_status = status
+        replaced = process.fatal_signal and status == signal.SIGKILL
+        process.exit_status = process.fatal_signal if replaced else status
         self._ending[process.pid] = process
         process.cancel_kill()
         loop = asyncio.get_running_loop()
@@ -98,9 +111,14 @@ class Reaper:
         """Kill what `process` left; whether there was anything."""
         if cgroup := process.cgroup:
             return cgroup.kill()
+        if process.spec.pids == "container":
+            return False  # The kernel ends a PID namespace with its init.
+        search = (
+            process_table.children if process.mount_namespace < 0 else process_table.descendants
+        )
         remains = [
             pid
-            for pid in process_table.children(os.getpid())
+            for pid in search(os.getpid())
             if pid not in self._living and self._belongs(pid, process)
         ]
         for pid in list(remains):
@@ -109,6 +127,8 @@ class Reaper:
         return bool(remains)
 
     def _belongs(self, pid: int, process: Supervised) -> bool:
+        if process.mount_namespace >= 0:
+            return process_table.in_mount_namespace(pid, process.mount_namespace)
         try:
             if os.getsid(pid) == process.pid:
                 return True
@@ -140,6 +160,18 @@ class Reaper:
     def _finish(self, process: Supervised) -> None:
         process.cancel_kill()
         self._ending.pop(process.pid, None)
+        if process.mount_namespace >= 0:
+            os.close(process.mount_namespace)
         process.drain()
         self._on_ended(process)
         process.ended.set()
+
+
+def _survives_as_init(process: Supervised, number: int) -> bool:
+    """The kernel drops a signal to PID 1 that would kill any other process (pid_namespaces(7)).
+
+    Images are built for that. The node's own programs are not, and stop alike at every level.
+    """
+    if process.spec.pids != "container" or process.spec.root.layers or number in _NOT_FATAL:
+        return False
+    return process_table.takes_default_action(process.pid, number)

@@ -148,6 +148,8 @@ class _Connection:
         self.watches = False
         self._calls: dict[str, Callable[[dict[str, Any]], Awaitable[dict[str, Any]]]] = {
             "watch": self._watch,
+            "create_sandbox": self._create_sandbox,
+            "delete_sandbox": self._delete_sandbox,
             "start": self._start,
             "stop": self._stop,
             "exec": self._exec,
@@ -203,7 +205,18 @@ class _Connection:
 
     async def _watch(self, message: dict[str, Any]) -> dict[str, Any]:
         self.watches = True
-        return {"processes": [record.to_json() for record in self._shim.records()]}
+        return {
+            "processes": [record.to_json() for record in self._shim.records()],
+            "sandboxes": self._shim.sandboxes.ids(),
+        }
+
+    async def _create_sandbox(self, message: dict[str, Any]) -> dict[str, Any]:
+        self._shim.sandboxes.create(message["id"], protocol.SandboxSpec(**message["spec"]))
+        return {}
+
+    async def _delete_sandbox(self, message: dict[str, Any]) -> dict[str, Any]:
+        self._shim.sandboxes.delete(message["id"])
+        return {}
 
     async def _start(self, message: dict[str, Any]) -> dict[str, Any]:
         spec = protocol.spec_from_json(message["spec"])

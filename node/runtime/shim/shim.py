@@ -18,15 +18,15 @@ from ipaddress import IPv4Address
 
 from podling.aiokit.clock import WallClock
 from podling.node.runtime.shim import child, process_table
-from podling.node.runtime.shim.isolation import mount_plan
-from podling.node.runtime.shim.isolation.disks import readable_disks
-from podling.node.runtime.shim.isolation.mount_namespace import Way
+from podling.node.runtime.shim.isolation.capabilities import Way
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
+from podling.node.runtime.shim.isolation.namespaces import Namespaces
+from podling.node.runtime.shim.isolation.sandboxes import Sandboxes
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
 from podling.node.runtime.shim.protocol import (
     EXIT_UNKNOWN,
     OOM_KILLED,
     STATUS_UNKNOWN,
-    Bind,
     ExecResult,
     ExecSpec,
     ProcessRecord,
@@ -60,15 +60,6 @@ class ShimLimits:
     """Containers and commands at one time."""
 
 
-@dataclass(frozen=True, slots=True)
-class HiddenFolder:
-    """A folder of the node that no container sees, absolute."""
-
-    path: str
-    shown: tuple[str, ...] = ()
-    """What is seen of it all the same, by everybody."""
-
-
 class Shim:
     """All processes of one node. Lives on one event loop, in the process's main thread."""
 
@@ -80,16 +71,16 @@ class Shim:
         way: Way,
         wall_clock: WallClock,
         on_ended: OnEnded,
-        hidden: HiddenFolder | None = None,
+        node_files: NodeFiles,
     ) -> None:
         """`way`: how mounts work here. `on_ended` is called once for every process that ended."""
         self._limits = limits
         self._files = files
         self._marker = reaper_marker
-        self._way = way
+        self.sandboxes = Sandboxes(way)
         self._wall_clock = wall_clock
         self._on_ended = on_ended
-        self._hidden = hidden
+        self._node_files = node_files
         self._boot_id = process_table.boot_id()
         self._records: dict[str, ProcessRecord] = {}
         self._running: dict[str, Supervised] = {}
@@ -141,9 +132,7 @@ class Shim:
         try:
             plan = self._child_plan(process_id, spec)
             log_file = self._open_log(spec.log_path)
-            forked = standard_streams.fork(
-                plan, _log_sinks(log_file), stdin=spec.stdin, terminal=spec.terminal
-            )
+            forked = standard_streams.fork(plan, _log_sinks(log_file))
         except ShimError as error:
             self._remember_refused(process_id, str(error))
             raise
@@ -157,11 +146,11 @@ class Shim:
         stat = process_table.stat(process.pid)
         record = ProcessRecord(
             process_id, process.pid, stat.start_ticks if stat else 0, self._boot_id, self._now(),
-            has_namespace=plan.mounts is not None or plan.root is not None,
+            has_namespace=bool(spec.sandbox),
         )  # fmt: skip
         self._records[process_id] = record
         self._files.save(record)
-        record.message = await _let_go(forked.child, plan.address)
+        record.message = await _let_go(forked.child, plan.spec.address)
         self._starting.discard(process_id)
         record.ran, record.started_at = not record.message, self._now()
         if process.ended.is_set():
@@ -216,7 +205,7 @@ class Shim:
         timed_out = False
         try:
             async with asyncio.timeout(spec.timeout or None):
-                failure = await _let_go(forked.child, plan.address)
+                failure = await _let_go(forked.child, plan.spec.address)
                 await process.ended.wait()
         except TimeoutError:
             timed_out, failure = True, ""
@@ -299,54 +288,33 @@ class Shim:
                 deadline, self._reaper.kill, process
             )
 
-    def _child_plan(self, process_id: str, spec: ProcessSpec) -> child.ChildPlan:
-        spec = _as_user(spec)
-        mounts = None
-        if spec.root is not None:
-            if self._way != "root":
-                raise ShimError("start_failed", "only root can give a process another root")
-        elif spec.binds and self._way == "none":
-            unseen = mount_plan.unseen(spec.binds, _same_file)
-            if unseen:
-                raise ShimError(
-                    "start_failed",
-                    f"cannot mount {unseen[0].source} at {unseen[0].target}: this node may not "
-                    "make mount namespaces (run it as root, or allow user namespaces)",
-                )
-        elif self._way != "none" and (spec.binds or self._hidden):
-            mounts = self._mount_plan(spec)
-        env = {**spec.env, MARKER: f"{self._marker}/{process_id}"}
-        return child.ChildPlan(
-            spec.argv, env, spec.cwd, self._null, self._null, self._null, self._way,
-            spec.resources, mounts,
-            spec.scratch, spec.root, spec.binds if spec.root else (), user=spec.user,
-            group=spec.group, groups=spec.groups, no_new_privileges=spec.no_new_privileges,
-            withheld=spec.withheld, address=spec.address,
-        )  # fmt: skip
+    def _child_plan(
+        self, process_id: str, spec: ProcessSpec, container: int = 0
+    ) -> child.ChildPlan:
+        """`container`: for an executed command, the pid of its container."""
+        spec = replace(spec, env={**spec.env, MARKER: f"{self._marker}/{process_id}"})
+        namespaces = None
+        if spec.sandbox:
+            target = self._running_process(spec.pid_target).pid if spec.pid_target else 0
+            sandbox = self.sandboxes.get(spec.sandbox)
+            namespaces = Namespaces(spec, sandbox, self._node_files, container, target)
+        elif unseen := [bind for bind in spec.binds if not _same_file(bind.source, bind.target)]:
+            raise ShimError(
+                "start_failed",
+                f"cannot mount {unseen[0].source} at {unseen[0].target}: isolation level "
+                '"process" has no mount namespace (the others need root, or user namespaces)',
+            )
+        return child.ChildPlan(spec, namespaces, self._null, self._null, self._null)
 
-    def _mount_plan(self, spec: ProcessSpec) -> mount_plan.MountPlan:
-        hidden = self._hidden or HiddenFolder("")
-        binds = (*spec.binds, *(Bind(path, path) for path in hidden.shown))
-        # What keeps all capabilities is privileged: it may do with the node as it likes.
-        disks = readable_disks() if hidden.path and spec.withheld else ()
-        try:
-            plan = mount_plan.plan(binds, _kind_of, os.path.realpath, hidden.path, disks)
-        except mount_plan.MountError as error:
-            raise ShimError("start_failed", str(error)) from None
-        if plan.top or plan.overlays:
-            os.makedirs(spec.scratch, mode=0o700, exist_ok=True)
-        return plan
-
-    def _exec_plan(self, record: ProcessRecord, spec: ExecSpec) -> child.ChildPlan:
-        env = {**spec.env, MARKER: f"{self._marker}/{record.id}"}
-        beside = _as_user(self._running[record.id].spec)
-        return child.ChildPlan(
-            spec.argv, env, spec.cwd, self._null, self._null, self._null, self._way,
-            beside.resources,
-            join=record.pid if record.has_namespace else 0, user=beside.user, group=beside.group,
-            groups=beside.groups, no_new_privileges=beside.no_new_privileges,
-            withheld=beside.withheld, terminal=spec.terminal, address=beside.address,
+    def _exec_plan(self, record: ProcessRecord, command: ExecSpec) -> child.ChildPlan:
+        container = self._running[record.id]
+        if container.exit_status is not None:  # Its pid may be another process's by now.
+            raise ShimError("not_running", f"container {record.id} is not running")
+        spec = replace(
+            container.spec, argv=command.argv, env=command.env, cwd=command.cwd, stdin=False,
+            terminal=command.terminal, pid_target="",
         )  # fmt: skip
+        return self._child_plan(record.id, spec, record.pid)
 
     def _open_log(self, path: str) -> LogFile | None:
         if not path:
@@ -390,28 +358,10 @@ class Shim:
         return int(self._wall_clock() * 1e9)
 
 
-def _as_user(spec: ProcessSpec) -> ProcessSpec:
-    """Without root there is one user: drop options that name it, refuse those that do not."""
-    if os.getuid() == 0:
-        return spec
-    if spec.user not in (None, os.getuid()):
-        raise ShimError(
-            "start_failed",
-            f"cannot run as user {spec.user}: this node runs as user {os.getuid()}, without root",
-        )
-    return replace(spec, user=None, group=None, groups=())
-
-
 def _log_sinks(log_file: LogFile | None) -> tuple[Sink, Sink]:
     if log_file is None:
         return Discard(), Discard()
     return log_file.stream("stdout"), log_file.stream("stderr")
-
-
-def _kind_of(path: str) -> mount_plan.Kind:
-    if os.path.isdir(path):
-        return "folder"
-    return "file" if os.path.exists(path) else "missing"
 
 
 def _same_file(one: str, other: str) -> bool:

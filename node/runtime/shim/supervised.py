@@ -34,6 +34,10 @@ class Supervised:
     """Its standard input, if it was started with one."""
     terminal: int = -1
     """Descriptor of its terminal, which belongs to its pump; -1: none."""
+    fatal_signal: int = 0
+    """The signal in whose place it was sent SIGKILL."""
+    mount_namespace: int = -1
+    """A descriptor, if its descendants can be recognized by nothing else."""
 
     @property
     def cgroup(self) -> Cgroup:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from podling.launcher.cluster_file import SHIM_SUFFIX, Cluster
 from podling.launcher.layout import Layout
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
-from podling.node.runtime.shim.shim import HiddenFolder
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
@@ -16,13 +16,12 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
     config = ShimConfig(
         state_dir=layout.shim_state(node.name),
         socket_path=layout.socket(name),
-        hidden=HiddenFolder(str(layout.root), _programs_below(layout.root)),
+        node_files=node_files(layout.root),
     )
     return run_shim(config)
 
 
-def _programs_below(root: Path) -> tuple[str, ...]:
-    """What Python needs, as far as it lies in the cluster's folder."""
-    paths = {os.path.abspath(path) for path in (sys.prefix, sys.base_prefix, *sys.path)}
-    below = (path for path in paths if root in Path(path).parents and os.path.exists(path))
-    return tuple(sorted(below))
+def node_files(hidden: Path) -> NodeFiles:
+    """Pods do not see `hidden`, but they see this Python, even if it is there or in /tmp."""
+    paths = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix, *sys.path)}
+    return NodeFiles(os.path.realpath(hidden), tuple(sorted(filter(os.path.exists, paths))))

@@ -45,6 +45,13 @@ def shell(script: str, **more: object) -> Object:
     return container_spec(image="example.com/app:1", command=["sh", "-c", script], **more)
 
 
+def pod_with(directory: Path, spec: Object, **more: object) -> Object:
+    """A pod that shares a directory with the test."""
+    mounts = [{"name": "shared", "mountPath": str(directory)}]
+    volumes = [{"name": "shared", "hostPath": {"path": str(directory)}}]
+    return pod({**spec, "volumeMounts": mounts}, volumes=volumes, **more)
+
+
 @pytest.fixture
 async def real(certificates: Certificates) -> AsyncIterator[Node]:
     """A ready node whose runtime is the real one."""
@@ -94,7 +101,7 @@ async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) ->
         ports=[{"name": "http", "containerPort": 8080}],
         readinessProbe={"httpGet": {"port": "http"}, "periodSeconds": 1},
     )
-    await real.create(pod(spec))
+    await real.create(pod_with(tmp_path, spec))
     running = await real.until_running()
     assert condition(running, "Ready") == "False"
     ready.touch()
@@ -124,7 +131,7 @@ async def test_sigterm_comes_first_and_sigkill_after_the_grace_period(
 ) -> None:
     told = tmp_path / "told"
     script = f"trap 'touch {told}' TERM; echo up; while true; do sleep 0.05; done"
-    await real.create(pod(shell(script), terminationGracePeriodSeconds=1))
+    await real.create(pod_with(tmp_path, shell(script), terminationGracePeriodSeconds=1))
     await real.until_running()
     await real.until(lambda: _log_of(real, b"up"), "the trap to be set")
     await real.client.delete(kinds.POD, "web", "default")
@@ -135,7 +142,9 @@ async def test_sigterm_comes_first_and_sigkill_after_the_grace_period(
 
 async def test_a_crashing_container_is_restarted(real: Node, tmp_path: Path) -> None:
     seen = tmp_path / "seen"
-    await real.create(pod(shell(f"echo x >> {seen}; test $(wc -l < {seen}) -ge 3 && sleep 60")))
+    await real.create(
+        pod_with(tmp_path, shell(f"echo x >> {seen}; test $(wc -l < {seen}) -ge 3 && sleep 60"))
+    )
     steady = await real.until_pod(
         lambda p: (
             p["status"].get("containerStatuses", [{}])[0].get("restartCount") == 2
@@ -158,7 +167,7 @@ async def test_exec_probes_and_hooks_run_in_the_container(real: Node, tmp_path: 
         lifecycle=lifecycle,
         livenessProbe={"exec": {"command": ["test", "-e", str(started)]}, "periodSeconds": 1},
     )
-    await real.create(pod(spec, terminationGracePeriodSeconds=5))
+    await real.create(pod_with(tmp_path, spec, terminationGracePeriodSeconds=5))
     running = await real.until_running()
     await real.until_pod(lambda p: condition(p, "Ready") == "True", "readiness")
     assert started.exists()
@@ -257,7 +266,14 @@ async def test_a_restarted_kubelet_sees_the_exit_of_a_process_it_did_not_start(
     real: Node, tmp_path: Path
 ) -> None:
     pid_file = tmp_path / "pid"
-    await real.create(pod(shell(f"echo $$$$ > {pid_file}; exec sleep 60"), restartPolicy="Never"))
+    await real.create(
+        pod_with(
+            tmp_path,
+            shell(f"echo $$$$ > {pid_file}; exec sleep 60"),
+            hostPID=True,
+            restartPolicy="Never",
+        )
+    )
     await real.until_running()
     pid = int(await real.until(lambda: pid_file.exists() and pid_file.read_text(), "its pid"))
     await real.stop_kubelet()

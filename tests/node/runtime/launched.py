@@ -17,13 +17,21 @@ from tests.waiting import until
 PATH = "/usr/local/bin:/usr/bin:/bin"
 
 MAIN = """
-import logging, os, sys
+import ctypes, logging, os, sys
 from pathlib import Path
-from podling.node.runtime.shim.shim import HiddenFolder, ShimLimits
+from podling.node.runtime.shim.shim import ShimLimits
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
 logging.basicConfig()
+if "no-sys-admin" in sys.argv:
+    from podling.node.runtime.shim import linux
+    linux.remove_capabilities([21])
+if "rootless" in sys.argv and os.getuid() == 0:  # Only now: Python may be in root's home.
+    os.chown(Path(sys.argv[1]).parent, 4321, 4321)
+    os.setgroups([]), os.setgid(4321), os.setuid(4321)
+    ctypes.CDLL(None).prctl(4, 1)  # PR_SET_DUMPABLE, as after an exec
 config = ShimConfig(Path(sys.argv[1]), Path(sys.argv[2]), stop_grace=20.0,
-    hidden=HiddenFolder(sys.argv[5]) if sys.argv[5] else None,
+    node_files=NodeFiles(sys.argv[5], (sys.prefix,)),
     mount_namespaces=sys.argv[4] == "True",
     cgroups="no-cgroups" not in sys.argv,
     limits=ShimLimits(log_bytes=int(sys.argv[3]), exec_output_bytes=65536))

@@ -64,10 +64,13 @@ class Node:
         await self.server.stop()
         self.server = None
 
-    async def sandbox(self, name: str = "web", **values: Any) -> str:
+    async def sandbox(self, name: str = "web", level: str = "", **values: Any) -> str:
         response = await self.cri.RunPodSandbox(
-            cri.RunPodSandboxRequest(config=pod(name, self.folder, **values))
+            cri.RunPodSandboxRequest(config=pod(name, self.folder, **values), runtime_handler=level)
         )
+        own = self.folder / "runtime" / "sandboxes" / response.pod_sandbox_id
+        for path in (own, *own.iterdir()):  # The shim may run as another user than this server.
+            os.chown(path, self.folder.stat().st_uid, -1)
         return response.pod_sandbox_id
 
     async def create(self, sandbox_id: str, *command: str, **values: Any) -> str:

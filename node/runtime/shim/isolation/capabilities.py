@@ -1,13 +1,15 @@
 """What this machine lets the shim do for a pod, found out by trying it."""
 
 import os
-import tempfile
 from dataclasses import asdict, dataclass
-from typing import NoReturn
+from pathlib import Path
+from typing import Literal, NoReturn
 
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.isolation import mount_namespace
-from podling.node.runtime.shim.isolation.mount_namespace import Way
+from podling.node.runtime.shim.isolation import user_namespaces
+
+#: How namespaces can be created: as root, inside a user namespace, or not at all.
+Way = Literal["root", "user", "none"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +22,11 @@ class Capabilities:
     """Why not, for people; empty if it can."""
 
     def to_json(self) -> dict[str, str]:
-        return {**asdict(self), "uid": str(os.getuid())}
+        """With `uid`, and `propagation`: `shared` or `private`, as the node's root mount is."""
+        rows = map(bytes.split, Path("/proc/self/mountinfo").read_bytes().splitlines())
+        shared = any(row[4] == b"/" and row[6].startswith(b"shared:") for row in rows)
+        propagation = "shared" if shared else "private"
+        return {**asdict(self), "uid": str(os.getuid()), "propagation": propagation}
 
 
 SWITCHED_OFF = Capabilities("none", "switched off by configuration")
@@ -41,23 +47,34 @@ def probe() -> Capabilities:
 def _try(way: Way) -> str:
     """Why `way` does not work; empty if it does."""
     read, write = os.pipe2(os.O_CLOEXEC)
-    with tempfile.TemporaryDirectory(prefix="podling-probe-") as folder:
-        pid = os.fork()
-        if pid == 0:
-            _become(way, folder, write)
-        os.close(write)
-        with os.fdopen(read, "rb") as pipe:
-            answer = pipe.read()
-        os.waitpid(pid, 0)
+    pid = linux.fork()
+    if pid == 0:
+        _trial(way, write)
+    os.close(write)
+    with os.fdopen(read, "rb") as pipe:
+        answer = pipe.read()
+    os.waitpid(pid, 0)
     return "" if answer == b"ok" else answer.decode(errors="replace") or "the trial died"
 
 
-def _become(way: Way, folder: str, answer: int) -> NoReturn:
+def _trial(way: Way, answer: int) -> NoReturn:
+    """The calls of a container's start that kernels and security policies are known to refuse."""
     try:
-        mount_namespace.unshare(way)
-        linux.mount(folder, folder, flags=linux.MS_BIND)
+        if way == "user":
+            user_namespaces.enter_as(os.getuid(), os.getgid())
+        linux.unshare(linux.CLONE_NEWNS | linux.CLONE_NEWPID)
+        if os.fork():
+            os.wait()
+            os._exit(0)
+        linux.set_propagation(os.open("/", os.O_PATH), linux.MS_PRIVATE)
+        linux.mount("proc", "/proc", "proc", linux.MS_RESTRICTED)
+        linux.mount("tmpfs", "/dev", "tmpfs")
+        os.mkdir("/dev/a")
+        os.mkdir("/dev/b")
+        linux.mount("overlay", "/dev/a", "overlay", data="lowerdir=/dev/a:/dev/b")
+        linux.pivot_root("/dev")
         os.write(answer, b"ok")
     except OSError as error:
-        os.write(answer, (error.strerror or str(error)).encode())
+        os.write(answer, linux.describe(error).encode())
     finally:
         os._exit(0)

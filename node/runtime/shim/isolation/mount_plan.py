@@ -1,150 +1,135 @@
-"""Deciding how to show a process files and folders of the node at other paths. Pure.
+"""How to show a container the node's files copy-on-write. Pure.
 
-A bind mount needs something to stand on. Where the target does not exist on the node, the node
-itself must not be touched, so the plan builds what is missing inside the process's own mount
-namespace:
+An overlay shows one file system only, so each of the node's gets one. Inside a user namespace the
+kernel also refuses an overlay of a directory that has a mount below it. Such a directory is
+rebuilt entry by entry. With /home on a disk of its own:
 
-    target exists                       bind on it
-    /etc/app/conf, /etc exists          an overlay over /etc whose upper layer, in memory, has app/
-    /data, / has no data                a new root in memory, that shows every entry of / and data/
-    below an earlier target             made inside that mount, as container engines do
-
-One folder of the node may be hidden: an empty one in memory lies over it, in which only those binds
-are seen whose targets are below it. Sources are found before anything is covered, so a bind may
-show at another place what is hidden, or cover the folder in which its own source lies.
-
-Worked example, on a node with /etc and without /data:
-
-    binds  /srv/a -> /etc/app, /srv/b -> /data, /srv/c -> /data/logs
-    plan   top=(Node("/data"),), overlays=(Overlay("/etc", (Node("/etc/app"),)),),
-           steps=(Step(bind a), Step(bind b), Step(bind c, make=True))
+    as root               overlay /, overlay /home, empty /run, empty /tmp
+    in a user namespace   empty /, link /bin, overlay /etc, overlay /home, overlay /usr, ...
 """
 
 import posixpath
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Final, Literal
 
-from podling.node.runtime.shim.protocol import Bind
+from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
-Kind = Literal["file", "folder", "missing"]
+Kind = Literal["directory", "file", "link"]
 
+KERNEL: Final = ("/dev", "/proc", "/sys")
+PRIVATE: Final = ("/run", "/tmp")
+"""Directories of which each container has its own."""
 
-class MountError(Exception):
-    """The binds cannot be mounted; the text says which and why."""
+_TRANSIENT: Final = frozenset({"nsfs", "overlay", "tmpfs"})
+"""Deep in the tree, such mounts are other containers' and are left out."""
+_LOWER_LAYERS: Final = frozenset(
+    {"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs"}
+)
+"""File systems that are known to work below an overlay; others are shown read-only."""
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
-    """A mount point to make: an empty file or an empty folder."""
+class NodeFiles:
+    """Exceptions to what containers see of the node. Paths are absolute and have no links."""
 
-    path: str
-    is_file: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class Overlay:
-    """A writable layer in memory over the folder `path`, holding `nodes`."""
-
-    path: str
-    nodes: tuple[Node, ...]
+    hidden: str = ""
+    """A directory that no container sees, not even through a volume."""
+    shown: tuple[str, ...] = ()
+    """Seen even if they are in `hidden` or in /tmp."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One bind mount; `make`: its target lies in an earlier one and may have to be made there."""
+    """What a container has at `path`, where the node has the original."""
 
-    bind: Bind
-    is_file: bool
-    make: bool = False
+    action: Literal["overlay", "read_only", "empty", "link"]
+    path: str
 
 
 @dataclass(frozen=True, slots=True)
-class MountPlan:
-    """What to mount, in this order: new root (if `top`), overlays, over `hidden`, steps."""
+class NodeTree:
+    """The node's files, as far as a plan depends on them."""
 
-    top: tuple[Node, ...]
-    overlays: tuple[Overlay, ...]
-    steps: tuple[Step, ...]
-    hidden: str = ""
-    disks: tuple[str, ...] = ()
-    """Device files that are to be seen as empty: their content has every file of the node."""
-
-
-def plan(
-    binds: Sequence[Bind],
-    kind_of: Callable[[str], Kind],
-    resolve: Callable[[str], str],
-    hidden: str = "",
-    disks: Sequence[str] = (),
-) -> MountPlan:
-    """How to make `binds` seen, but not the folder `hidden` (empty: none), nor what is on `disks`.
-
-    `kind_of` says what is at a path of the node, links followed; `resolve` follows the links in
-    those parts of a path that exist. Raises MountError.
-    """
-    steps: list[Step] = []
-    missing: list[tuple[str, Node]] = []
-    hidden = resolve(hidden) if hidden else ""
-    for bind in sorted(binds, key=lambda bind: bind.target.count("/")):
-        is_file = _source_is_file(bind, kind_of)
-        target = resolve(bind.target)
-        _check_target(bind, target)
-        covers = [step.bind.target for step in steps] + ([hidden] if hidden else [])
-        inside = any(_is_below(target, cover) for cover in covers)
-        if not inside:
-            there = kind_of(target)
-            if there == "missing":
-                missing.append((_nearest_folder(target, kind_of), Node(target, is_file)))
-            elif (there == "file") != is_file:
-                raise MountError(
-                    f"cannot mount {bind.source} at {bind.target}: "
-                    f"one is a file and the other a folder"
-                )
-        steps.append(Step(Bind(bind.source, target, bind.read_only), is_file, make=inside))
-    top = tuple(node for ancestor, node in missing if ancestor == "/")
-    return MountPlan(top, _overlays(missing), tuple(steps), hidden, tuple(disks))
+    mounts: Mapping[str, str]
+    """Mount point -> type of file system."""
+    kind: Callable[[str], Kind | None]
+    """None: missing, inaccessible, or a special file."""
+    entries: Callable[[str], Iterable[str]]
+    in_user_namespace: bool
 
 
-def unseen(binds: Sequence[Bind], same: Callable[[str, str], bool]) -> list[Bind]:
-    """The binds that a process without a mount namespace would miss: path and content differ."""
-    return [bind for bind in binds if not same(bind.source, bind.target)]
+def plan(tree: NodeTree, files: NodeFiles) -> list[Step]:
+    """The steps that build the root, parents first."""
+    empty = (*PRIVATE, files.hidden) if files.hidden else PRIVATE
+    steps = [*_show(tree, "/", (*KERNEL, *empty)), *(Step("empty", path) for path in PRIVATE)]
+    for path in sorted({*files.shown, files.hidden} - {""}):
+        above = nearest(steps, path)
+        covered = above.action == "empty" and above.path in empty
+        if path == files.hidden:
+            steps += [] if covered else [Step("empty", path)]
+        elif covered and path not in empty:
+            steps += _show(tree, path, () if is_in(path, files.hidden) else (files.hidden,))
+    return steps
 
 
-def _overlays(missing: Sequence[tuple[str, Node]]) -> tuple[Overlay, ...]:
-    folders: dict[str, list[Node]] = {}
-    for ancestor, node in sorted(missing, key=lambda entry: len(entry[0])):
-        if ancestor == "/":
-            continue
-        # An overlay higher up already covers it: layers are not stacked.
-        holder = next((path for path in folders if _is_below(node.path, path)), ancestor)
-        folders.setdefault(holder, []).append(node)
-    return tuple(Overlay(path, tuple(nodes)) for path, nodes in folders.items())
+def nearest(steps: Sequence[Step], path: str) -> Step:
+    """The step that decides what is at `path`."""
+    return next(step for step in reversed(steps) if is_in(path, step.path))
 
 
-def _source_is_file(bind: Bind, kind_of: Callable[[str], Kind]) -> bool:
-    kind = kind_of(bind.source)
-    if kind == "missing":
-        raise MountError(f"cannot mount {bind.source} at {bind.target}: it does not exist")
-    return kind == "file"
+def programs_in_tmp(spec: ProcessSpec, exists: Callable[[str], bool]) -> set[str]:
+    """Entries of the node's /tmp that hold a container's program: tests put theirs there."""
+    searched = ":".join(value for name, value in spec.env.items() if name.endswith("PATH"))
+    named = map(posixpath.normpath, (*spec.argv[:1], spec.cwd, *searched.split(":")))
+    # An argument such as /tmp/healthy is the container's own file, whatever the node has.
+    scripts = (word for word in spec.argv[1:] if word.count("/") > 2 or "." in word)
+    return {
+        "/tmp/" + path.split("/")[2]
+        for path in (*named, *map(posixpath.normpath, scripts))
+        if path.startswith("/tmp/") and exists(path)
+    }
 
 
-def _check_target(bind: Bind, target: str) -> None:
-    if not posixpath.isabs(bind.target) or target == "/":
-        raise MountError(
-            f"cannot mount {bind.source} at {bind.target!r}: "
-            f"the path must be absolute and not the root"
-        )
+def seen_through(bind: Bind, paths: Iterable[str]) -> list[str]:
+    """Where a container finds those `paths` of the node that lie in a volume."""
+    return [
+        posixpath.normpath(posixpath.join(bind.target, posixpath.relpath(path, bind.source)))
+        for path in paths
+        if path and is_in(path, bind.source)
+    ]
 
 
-def _nearest_folder(path: str, kind_of: Callable[[str], Kind]) -> str:
-    ancestor = posixpath.dirname(path)
-    while (kind := kind_of(ancestor)) == "missing":
-        ancestor = posixpath.dirname(ancestor)
-    if kind == "file":
-        raise MountError(f"cannot mount at {path}: {ancestor} is a file")
-    return ancestor
+def is_in(path: str, directory: str) -> bool:
+    """Whether `path` is `directory` or lies below it."""
+    return bool(directory) and f"{path}/".startswith(directory.rstrip("/") + "/")
 
 
-def _is_below(path: str, folder: str) -> bool:
-    return path.startswith(folder.rstrip("/") + "/")
+def _show(tree: NodeTree, path: str, omitted: Sequence[str]) -> Iterator[Step]:
+    filesystem = tree.mounts.get(path) if path != "/" else None
+    transient = filesystem in _TRANSIENT and path.count("/") > 1
+    if transient or any(is_in(path, other) for other in omitted):
+        return
+    kind = tree.kind(path)
+    if kind == "link":
+        yield Step("link", path)
+    elif kind == "directory" and (filesystem is None or filesystem in _LOWER_LAYERS):
+        yield from _show_directory(tree, path, omitted)
+    elif kind is not None:
+        yield Step("read_only", path)
+
+
+def _show_directory(tree: NodeTree, path: str, omitted: Sequence[str]) -> Iterator[Step]:
+    prefix = path.rstrip("/") + "/"
+    below = sorted(f"{each}/" for each in tree.mounts if each.startswith(prefix) and each != path)
+    if below and tree.in_user_namespace:
+        yield Step("empty", path)
+        for name in sorted(tree.entries(path)):
+            yield from _show(tree, prefix + name, omitted)
+        return
+    yield Step("overlay", path)
+    outer = ""
+    for mount in below:
+        if not is_in(mount, outer):
+            outer = mount[:-1]
+            yield from _show(tree, outer, omitted)

@@ -43,22 +43,19 @@ class Forked:
     """Descriptor of the terminal, which belongs to its pump; -1: none."""
 
 
-def fork(
-    plan: child.ChildPlan, sinks: tuple[Sink, Sink], *, stdin: bool = False, terminal: bool = False
-) -> Forked:
+def fork(plan: child.ChildPlan, sinks: tuple[Sink, Sink]) -> Forked:
     """A child whose output goes into `sinks`; of a terminal, all into the first.
 
-    Without `stdin` it reads nothing. Raises ShimError.
+    Raises ShimError.
     """
+    stdin, terminal = plan.spec.stdin, plan.spec.terminal
     ours: list[int] = []
     theirs: list[int] = []
     try:
         _open(ours, theirs, stdin=stdin, terminal=terminal)
         output, error = (theirs * 2)[:2]
         keyboard = theirs[-1] if stdin or terminal else plan.stdin
-        made = child.fork(
-            replace(plan, stdin=keyboard, stdout=output, stderr=error, terminal=terminal)
-        )
+        made = child.fork(replace(plan, stdin=keyboard, stdout=output, stderr=error))
     except OSError as error:
         for fd in ours:
             os.close(fd)

@@ -44,16 +44,14 @@ async def test_a_container_finds_its_own_and_nothing_else(node: Node) -> None:
     (node.folder / "volume" / "note").write_text("mine\n")
     mount = cri.Mount(container_path="/etc/volume", host_path=str(node.folder / "volume"))
     script = f"""
-test -d {node.folder}; ! cat {node.folder}/ca.key; ! ls {node.folder}/cri.sock
+! cat {node.folder}/ca.key; ! ls {node.folder}/cri.sock
 pwd; echo a > $HOME/a; echo b > $TMPDIR/b; cat a $TMPDIR/b /etc/volume/note
 echo changed > /etc/volume/note; grep -c web /etc/hosts
 """
     said = await run(node, script, mounts=[mount])
-    (sandbox,) = (node.folder / "runtime" / "sandboxes").iterdir()
     assert [line for line in said.splitlines() if "No such file" not in line] == [
-        str(sandbox / "work"), "a", "b", "mine", "1",
+        "/pod", "a", "b", "mine", "1",
     ]  # fmt: skip
-    assert (sandbox / "work" / "a").read_text() == "a\n"
     assert (node.folder / "volume" / "note").read_text() == "changed\n"
 
 
@@ -98,6 +96,6 @@ async def test_a_volume_may_cover_the_folder_with_its_own_source(node: Node) -> 
     (node.folder / "volume").mkdir()
     above = str(node.folder.parent)
     mount = cri.Mount(container_path=above, host_path=str(node.folder / "volume"))
-    said = await run(node, "pwd; echo here > new; ls -A; test $TMPDIR = $HOME", mounts=[mount])
-    assert said == f"{above}\nnew\n"
+    said = await run(node, f"cd {above}; echo here > new; ls -A", mounts=[mount])
+    assert said == "new\n"
     assert (node.folder / "volume" / "new").read_text() == "here\n"

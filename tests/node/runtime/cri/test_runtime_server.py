@@ -289,7 +289,10 @@ async def test_the_server_restarts_without_touching_a_container(node: Node) -> N
     running = await node.run("sleep", "60", name="running")
     gate = node.folder / "gate"
     os.mkfifo(gate)
-    meanwhile = await node.run("sh", "-c", f"read line < {gate}; exit 7", name="meanwhile")
+    shared = cri.Mount(host_path=str(gate), container_path=str(gate))
+    meanwhile = await node.run(
+        "sh", "-c", f"read line < {gate}; exit 7", name="meanwhile", mounts=[shared]
+    )
     old = await node.status(running)
     await node.stop()
     fd = os.open(gate, os.O_RDWR)

@@ -19,7 +19,13 @@ def through(values: dict[str, object]) -> dict[str, object]:
 
 def test_everything_survives_the_wire() -> None:
     spec = ProcessSpec(
-        ("sh", "-c", "ü"), {"A": "1"}, "/", "log", (Bind("/a", "/b", True),), user=5, groups=(1,)
+        ("sh", "-c", "ü"),
+        {"A": "1"},
+        "/",
+        "log",
+        binds=(Bind("/a", "/b", True),),
+        user=5,
+        groups=(1,),
     )
     assert protocol.spec_from_json(through(asdict(spec))) == spec
     beside = ExecSpec(("true",), {}, "/", 1.5)

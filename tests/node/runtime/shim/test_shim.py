@@ -367,76 +367,6 @@ async def test_its_files_are_for_this_user_only(shim: ShimProcess, watcher: Watc
         assert path.stat().st_mode & 0o077 == 0, path
 
 
-async def test_containers_see_what_is_mounted(watcher: Watcher, folder: Path) -> None:
-    if watcher.client.capabilities["mount_namespace"] == "none":
-        pytest.skip(watcher.client.capabilities["mount_namespace_reason"])
-    (folder / "conf").mkdir()
-    (folder / "conf" / "a").write_text("from the volume")
-    (folder / "resolv").write_text("nameserver 127.9.0.10\n")
-    binds = (
-        Bind(str(folder / "conf"), "/etc/podling-test/conf", read_only=True),
-        Bind(str(folder / "conf"), "/podling-data/x"),
-        Bind(str(folder / "resolv"), "/etc/resolv.conf"),
-    )
-    script = """
-cat /etc/podling-test/conf/a /etc/resolv.conf; test -e /etc/passwd || exit 1
-touch /etc/podling-test/conf/b 2>/dev/null && exit 2; touch /podling-data/x/c || exit 3
-"""
-    record = await watcher.run(
-        "c1", "sh", "-c", script + "sleep 0", binds=binds, scratch=str(folder / "scratch"),
-        log_path=str(folder / "0.log"),
-    )  # fmt: skip
-    lines = (folder / "0.log").read_text()
-    assert record.exit_code == 0, lines
-    assert "from the volume" in lines
-    assert "nameserver 127.9.0.10" in lines
-    assert (folder / "conf" / "c").exists()
-    assert not {"podling-test", "podling-data"} & {*os.listdir("/etc"), *os.listdir("/")}
-
-
-async def test_what_is_mounted_may_lie_in_the_folder_that_has_everything_of_the_node(
-    watcher: Watcher, folder: Path
-) -> None:
-    if watcher.client.capabilities["mount_namespace"] == "none":
-        pytest.skip(watcher.client.capabilities["mount_namespace_reason"])
-    (folder / "data").mkdir()
-    (folder / "data" / "a").write_text("here")
-    targets = [f"{folder}/new/x", "/etc/podling-test/x", f"{folder.parent}/new/x"]
-    binds = tuple(Bind(str(folder / "data"), target) for target in targets)
-    read = " && ".join(f"grep here {target}/a" for target in targets)
-    record = await watcher.run(
-        "c1", "sh", "-c", read, binds=binds, scratch=str(folder / "scratch"),
-        log_path=str(folder / "0.log"),
-    )  # fmt: skip
-    assert record.exit_code == 0, (folder / "0.log").read_text()
-
-
-async def test_commands_beside_see_the_mounts_too(watcher: Watcher, folder: Path) -> None:
-    if watcher.client.capabilities["mount_namespace"] == "none":
-        pytest.skip(watcher.client.capabilities["mount_namespace_reason"])
-    (folder / "data").mkdir()
-    (folder / "data" / "a").write_text("here")
-    binds = (Bind(str(folder / "data"), "/podling-data"),)
-    await watcher.client.start_process(
-        "c1", spec("sleep", "60", binds=binds, scratch=str(folder / "scratch"))
-    )
-    result = await watcher.client.exec(
-        "c1", ExecSpec(("cat", "/podling-data/a"), BESIDE, "/podling-data")
-    )
-    assert result.stdout == b"here", result.stderr
-
-
-async def test_a_mount_of_nothing_is_a_failed_start(watcher: Watcher, folder: Path) -> None:
-    if watcher.client.capabilities["mount_namespace"] == "none":
-        pytest.skip(watcher.client.capabilities["mount_namespace_reason"])
-    with pytest.raises(ShimError, match=r"/no/such/volume .*does not exist"):
-        await watcher.client.start_process(
-            "c1",
-            spec("true", binds=(Bind("/no/such/volume", "/data"),), scratch=str(folder / "s")),
-        )
-    assert (await watcher.ended("c1")).exit_code == 128
-
-
 async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder: Path) -> None:
     launched = ShimProcess(folder, mounts=False)
     assert launched.start()
@@ -446,7 +376,7 @@ async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder
         assert watching.client.capabilities["mount_namespace"] == "none"
         same = Bind(str(folder), str(folder))
         assert (await watching.run("c1", "true", binds=(same,))).exit_code == 0
-        with pytest.raises(ShimError, match=f"cannot mount {folder} at /data: this node may"):
+        with pytest.raises(ShimError, match=f"cannot mount {folder} at /data: isolation level"):
             await watching.client.start_process(
                 "c2", spec("true", binds=(Bind(str(folder), "/data"),))
             )

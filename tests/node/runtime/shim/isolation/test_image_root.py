@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from podling.node.images import descriptors, layers
-from podling.node.runtime.shim.protocol import Bind, ExecSpec, ImageRoot, ShimError
+from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
+from podling.node.runtime.shim.protocol import Bind, ExecSpec, Root, SandboxSpec, ShimError
 from tests.node.images.made_images import layer, programs
 from tests.node.runtime.launched import Watcher, spec
 
@@ -32,12 +33,22 @@ def image(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, ...]:
     return tuple(str(path) for path in made[::-1])
 
 
+@pytest.fixture(autouse=True)
+async def sandbox(watcher: Watcher) -> None:
+    await watcher.client.create_sandbox("s", SandboxSpec())
+
+
+def root_of(image: tuple[str, ...], folder: Path) -> Root:
+    changes = str(folder / "changes")
+    return Root(changes, image, masked_paths=MASKED_PATHS, read_only_paths=READ_ONLY_PATHS)
+
+
 async def output(
-    watcher: Watcher, folder: Path, root: ImageRoot, script: str, *binds: Bind, cwd: str = "/"
+    watcher: Watcher, folder: Path, root: Root, script: str, *binds: Bind, cwd: str = "/"
 ) -> str:
     record = await watcher.run(
-        "c1", "sh", "-c", f"exec 2>&1; {script}", env=ENVIRONMENT, cwd=cwd, root=root, binds=binds,
-        log_path=str(folder / "0.log"),
+        "c1", "sh", "-c", f"exec 2>&1; {script}", env=ENVIRONMENT, cwd=cwd, sandbox="s", root=root,
+        binds=binds, log_path=str(folder / "0.log"),
     )  # fmt: skip
     assert not record.message
     lines = (folder / "0.log").read_text().splitlines()
@@ -49,7 +60,7 @@ async def test_a_process_sees_its_image_and_its_volumes_only(
 ) -> None:
     (folder / "data").mkdir()
     (folder / "one").write_text("a file")
-    root = ImageRoot(image, str(folder / "changes"))
+    root = root_of(image, folder)
     said = await output(
         watcher, folder, root, "echo *; cat /etc/motd /etc/one; echo kept > /deep/er/x",
         Bind(str(folder / "data"), "/deep/er"), Bind(str(folder / "one"), "/etc/one", True),
@@ -64,7 +75,7 @@ async def test_a_process_sees_its_image_and_its_volumes_only(
 async def test_what_it_writes_stays_out_of_the_image(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
-    root = ImageRoot(image, str(folder / "changes"))
+    root = root_of(image, folder)
     assert await output(watcher, folder, root, "echo new > /etc/motd; cat /etc/motd") == "new"
     assert (Path(image[0]) / "etc/motd").read_text() == "from the image\n"
 
@@ -76,7 +87,7 @@ async def test_the_kernel_is_kept_from_it(
         "echo 0 > /proc/sys/kernel/panic; cat /proc/kcore; ls /sys/firmware; touch /sys/x; "
         "echo > /dev/null && echo fine; ls /dev/pts"
     )
-    said = await output(watcher, folder, ImageRoot(image, str(folder / "changes")), script)
+    said = await output(watcher, folder, root_of(image, folder), script)
     assert said.count("Read-only file system") == 2
     assert said.endswith("fine\nptmx")
 
@@ -84,9 +95,11 @@ async def test_the_kernel_is_kept_from_it(
 async def test_a_command_beside_it_sees_the_same(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
-    root = ImageRoot(image, str(folder / "changes"))
+    root = root_of(image, folder)
     script = "echo 1 > /tmp/1; while :; do cat /dev/null; done"
-    await watcher.client.start_process("c1", spec("sh", "-c", script, env=ENVIRONMENT, root=root))
+    await watcher.client.start_process(
+        "c1", spec("sh", "-c", script, env=ENVIRONMENT, sandbox="s", root=root)
+    )
     beside = ExecSpec(("sh", "-c", "while ! cat /tmp/1; do :; done 2>/dev/null"), ENVIRONMENT, "/")
     assert (await watcher.client.exec("c1", beside)).stdout == b"1\n"
 
@@ -94,15 +107,15 @@ async def test_a_command_beside_it_sees_the_same(
 async def test_a_missing_working_directory_is_made(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
-    root = ImageRoot(image, str(folder / "changes"))
+    root = root_of(image, folder)
     assert await output(watcher, folder, root, 'echo "$PWD"', cwd="/srv/app") == "/srv/app"
 
 
 async def test_a_volume_that_is_not_there_is_a_failed_start(
     watcher: Watcher, folder: Path, image: tuple[str, ...]
 ) -> None:
-    root = ImageRoot(image, str(folder / "changes"))
-    with pytest.raises(ShimError, match="No such file or directory: /gone"):
+    root = root_of(image, folder)
+    with pytest.raises(ShimError, match="cannot mount /gone at /a: it does not exist"):
         await watcher.client.start_process(
-            "c1", spec("sh", env=ENVIRONMENT, root=root, binds=(Bind("/gone", "/a"),))
+            "c1", spec("sh", env=ENVIRONMENT, sandbox="s", root=root, binds=(Bind("/gone", "/a"),))
         )

@@ -1,0 +1,126 @@
+"""From CRI's security contexts and mounts to the namespaces and the root that they mean. Pure."""
+
+import re
+from collections.abc import Collection
+from pathlib import PurePath
+from typing import Final
+
+from podling.node.cripb import api_pb2 as cri
+from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS, sysctl_feature
+from podling.node.runtime.cri import pod_files
+from podling.node.runtime.cri.cri_errors import CriError
+from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+from podling.node.runtime.shim.protocol import Bind, Pids, Propagation, Root, SandboxSpec
+
+HOME: Final = "/pod"
+"""Home and working directory of a container that runs on the node's files."""
+
+_IPC_SYSCTL = re.compile(r"kernel\.(shm|msg|sem)\w*|fs\.mqueue\.\w+")
+_NET_SYSCTL = re.compile(r"net(\.\w[\w/-]*)+")
+_PROPAGATION: Final[dict[int, Propagation]] = {
+    cri.PROPAGATION_PRIVATE: "private",
+    cri.PROPAGATION_HOST_TO_CONTAINER: "slave",
+    cri.PROPAGATION_BIDIRECTIONAL: "shared",
+}
+_PIDS: Final[dict[int, Pids]] = {cri.POD: "pod", cri.CONTAINER: "container", cri.NODE: "node"}
+
+
+def check_sandbox(config: cri.PodSandboxConfig) -> None:
+    """Raises CriError if it would change the node, or get less isolation than it requests."""
+    options = config.linux.security_context.namespace_options
+    if options.HasField("userns_options") and options.userns_options.mode != cri.NODE:
+        raise CriError("invalid_argument", "user namespaces with id mappings are not supported")
+    for name in config.linux.sysctls:
+        of_ipc = _IPC_SYSCTL.fullmatch(name) and options.ipc != cri.NODE
+        of_network = _NET_SYSCTL.fullmatch(name) and options.network != cri.NODE
+        if not of_ipc and not of_network:
+            raise CriError("invalid_argument", f'sysctl "{name}" is in no namespace of the pod')
+
+
+def check_container(config: cri.ContainerConfig, sandbox: SandboxRecord) -> None:
+    """Raises CriError if it contradicts itself, or a restriction cannot be applied."""
+    security = config.linux.security_context
+    has_user = security.HasField("run_as_user") or security.run_as_username
+    problems = {
+        "a group to run as needs a user": security.HasField("run_as_group") and not has_user,
+        'isolation level "process" has no read-only root file system': (
+            security.readonly_rootfs and not sandbox.isolated
+        ),
+        "AppArmor profiles are not supported": security.apparmor.localhost_ref,
+        "a recursive read-only mount must be read-only and private": any(
+            mount.recursive_read_only and (mount.propagation or not mount.readonly)
+            for mount in config.mounts
+        ),
+        "an image volume must be read-only and have no host path": any(
+            mount.image.image and (mount.host_path or not mount.readonly) for mount in config.mounts
+        ),
+    }
+    for problem in filter(problems.get, problems):
+        raise CriError("invalid_argument", problem)
+
+
+def sandbox_spec(
+    config: cri.PodSandboxConfig, network: str, lacking: Collection[str]
+) -> SandboxSpec:
+    """`network`: the path of its network namespace, if it has one.
+
+    Sysctls that need a `lacking` feature are left out; the kubelet reports them.
+    """
+    options = config.linux.security_context.namespace_options
+    sysctls = {
+        name: value
+        for name, value in config.linux.sysctls.items()
+        if sysctl_feature(name) not in lacking and (network or _IPC_SYSCTL.fullmatch(name))
+    }
+    return SandboxSpec(
+        config.hostname, network, options.ipc == cri.NODE, options.pid == cri.POD, sysctls
+    )
+
+
+def pids(config: cri.ContainerConfig, sandbox: SandboxRecord) -> Pids:
+    """POD, which is also CRI's default, means whatever the sandbox has."""
+    if not sandbox.isolated:
+        return "node"
+    own = config.linux.security_context.namespace_options
+    if own.pid == cri.TARGET and own.target_id:
+        return "target"
+    of_pod = sandbox.config.linux.security_context.namespace_options
+    return _PIDS.get(of_pod.pid if own.pid == cri.POD else own.pid, "container")
+
+
+def root(record: ContainerRecord, folder: PurePath) -> Root:
+    """`folder` is the sandbox's."""
+    security = record.config.linux.security_context
+    privileged = security.privileged
+    return Root(
+        changes=str(folder / f"changes-{record.id}"),
+        layers=record.image.layers if record.image else (),
+        home="" if record.image else HOME,
+        read_only=security.readonly_rootfs,
+        privileged=privileged,
+        masked_paths=() if privileged else tuple(security.masked_paths or MASKED_PATHS),
+        read_only_paths=() if privileged else tuple(security.readonly_paths or READ_ONLY_PATHS),
+    )
+
+
+def binds(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> tuple[Bind, ...]:
+    """Volumes, devices, and those files of the sandbox's `folder` that no volume replaces."""
+    config = record.config
+    found = [
+        Bind(
+            mount.image_sub_path if mount.image.image else mount.host_path,
+            mount.container_path,
+            mount.readonly,
+            mount.recursive_read_only,
+            _PROPAGATION[mount.propagation],
+            tuple(record.image_volumes.get(mount.container_path, ())),
+        )
+        for mount in config.mounts
+    ]
+    found += [Bind(each.host_path, each.container_path, device=True) for each in config.devices]
+    taken = {bind.target for bind in found}
+    read_only = config.linux.security_context.readonly_rootfs
+    for name in pod_files.NAMES if sandbox.isolated else ():
+        if not taken & {"/etc", f"/etc/{name}"}:
+            found.append(Bind(str(folder / name), f"/etc/{name}", read_only))
+    return tuple(found)

@@ -1,0 +1,65 @@
+"""Which namespaces a new process joins or creates, and the steps by which it gets there.
+
+| namespace | a container | a command executed in it |
+| --- | --- | --- |
+| network, user, IPC, UTS | joins the sandbox's | the same |
+| PID | its own, the pod's, the node's, or another container's | joins the container's |
+| mount | its own | joins the container's |
+| user, nested | its own, if it wants other ids and the node is not root | joins the container's |
+"""
+
+import os
+from dataclasses import dataclass
+
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.isolation import root_filesystem, user_namespaces
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
+from podling.node.runtime.shim.isolation.sandboxes import Sandbox
+from podling.node.runtime.shim.protocol import ProcessSpec
+
+
+@dataclass(frozen=True, slots=True)
+class Namespaces:
+    """Of one process. The methods run in a forked child and raise OSError."""
+
+    spec: ProcessSpec
+    sandbox: Sandbox
+    node: NodeFiles
+    container: int = 0
+    """For an executed command: the pid of its container."""
+    target: int = 0
+    """The pid of the container that `spec.pid_target` names."""
+
+    def fork(self) -> int:
+        """Fork a sibling inside the sandbox; returns its pid, and 0 in it.
+
+        A process cannot change its own PID namespace, only that of its children.
+        """
+        shared = self.sandbox.paths("net", "user", "ipc", "uts")
+        linux.join_namespaces([*shared, *self._pid_namespace()])
+        own_pids = linux.CLONE_NEWPID if self.spec.pids == "container" else 0
+        return linux.fork_sibling(0 if self.container else linux.CLONE_NEWNS | own_pids)
+
+    def enter_root(self) -> None:
+        """In the sibling: leave the node's files."""
+        ids = self._mapped_ids()
+        if self.container:
+            names = ("mnt", "user") if ids else ("mnt",)
+            linux.join_namespaces([f"/proc/{self.container}/ns/{name}" for name in names])
+            return
+        root_filesystem.enter(self.spec, self.sandbox, self.node)
+        if ids:
+            user_namespaces.enter_as(*ids)
+
+    def _pid_namespace(self) -> tuple[str, ...]:
+        if self.spec.pids == "pod":
+            return self.sandbox.paths("pid_for_children")
+        other = self.container or self.target
+        if not other or os.path.samefile(f"/proc/{other}/ns/pid", "/proc/self/ns/pid"):
+            return ()
+        return (f"/proc/{other}/ns/pid",)
+
+    def _mapped_ids(self) -> tuple[int, int] | None:
+        if os.getuid() == 0 or self.spec.user is None:
+            return None
+        return self.spec.user, self.spec.group or 0

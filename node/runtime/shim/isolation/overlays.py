@@ -1,0 +1,163 @@
+"""Mounts a container's root: an image's layers or the node's files, under a writable layer.
+
+Runs in a forked child with a mount namespace of its own. Raises OSError.
+"""
+
+import contextlib
+import errno
+import os
+import stat
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from podling.node.runtime.shim import linux, process_table
+from podling.node.runtime.shim.isolation import mount_plan
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles, NodeTree, Step
+from podling.node.runtime.shim.protocol import ProcessSpec
+
+WRITABLE: Final = ("/var/cache", "/var/lib", "/var/log", "/var/tmp")
+"""Where programs expect to create files, also if the node is not root."""
+
+
+class Overlays:
+    """Those of one container, with their upper layers in `spec.root.changes`."""
+
+    def __init__(self, spec: ProcessSpec, *, in_user_namespace: bool) -> None:
+        self._spec = spec
+        self._changes = spec.root.changes
+        self._in_user_namespace = in_user_namespace
+        self.root = f"{self._changes}/root"
+        self.writable: list[int] = []
+        """Descriptors of the mounts that a read-only root file system has to close."""
+
+    def mount(self, node: NodeFiles) -> None:
+        """Mount everything at `root`."""
+        os.makedirs(self._changes, mode=0o700, exist_ok=True)
+        try:
+            self._mount(node)
+        except OSError as error:
+            if error.errno not in (errno.EINVAL, errno.ELOOP):
+                raise
+            # The node's disk cannot hold an upper layer: it is an overlay itself, or NFS.
+            linux.mount("tmpfs", self._changes, "tmpfs", data="mode=700")
+            self.writable.clear()
+            self._mount(node)
+
+    def _mount(self, node: NodeFiles) -> None:
+        os.mkdir(self.root)
+        if layers := self._spec.root.layers:
+            self._overlay(_lower_layers(layers), self._new_layer(layers[0]), self.root)
+            return
+        programs = mount_plan.programs_in_tmp(self._spec, os.path.exists)
+        tree = NodeTree(process_table.mounts(), _kind, _entries, self._in_user_namespace)
+        steps = mount_plan.plan(tree, replace(node, shown=(*node.shown, *programs)))
+        needed = self._needed_directories() if os.getuid() else ()
+        places = {path: mount_plan.nearest(steps, path) for path in needed}
+        for step in steps:
+            self._apply(step, [path for path in places if places[path] is step])
+        _copy_run(f"{self.root}/run")
+
+    def _needed_directories(self) -> list[str]:
+        """An ordinary user cannot copy up root's directories: they must be in the upper layer."""
+        parents = (os.path.dirname(os.path.realpath(bind.target)) for bind in self._spec.binds)
+        return [*WRITABLE, os.path.realpath(self._spec.cwd), *parents]
+
+    def _apply(self, step: Step, directories: list[str]) -> None:
+        target = self.root + step.path
+        if step.action == "link":
+            os.symlink(os.readlink(step.path), target)
+            return
+        make_mount_point(target, is_file=os.path.isfile(step.path))
+        if step.action == "read_only":
+            linux.bind(step.path, target, read_only=True)
+            return
+        layer = self._new_layer(step.path)
+        if step.action == "empty":
+            linux.bind(layer, target)
+            self.writable.append(os.open(target, os.O_PATH))
+            return
+        for path in directories:
+            os.makedirs(layer + path.removeprefix(step.path), exist_ok=True)
+        self._overlay(_escaped(step.path), layer, target)
+
+    def _new_layer(self, lower: str) -> str:
+        """An overlay's top directory has the mode and owner of its upper layer."""
+        layer = f"{self._changes}/{len(self.writable)}"
+        _make_like(layer, lower)
+        return layer
+
+    def _overlay(self, lower: str, upper: str, target: str) -> None:
+        work = f"{upper}.work"
+        os.mkdir(work)
+        # Without `volatile` the end of each container would sync the node's whole disk.
+        options = f"lowerdir={lower},upperdir={_escaped(upper)},workdir={_escaped(work)},volatile"
+        options += ",userxattr" if self._in_user_namespace else ",index=off"
+        linux.mount("overlay", target, "overlay", linux.MS_NODEV, options)
+        self.writable.append(os.open(target, os.O_PATH))
+        if os.getuid():  # The kernel leaves them with mode 0, and `rm -r` would fail.
+            for name in ("work", "work/incompat", "work/incompat/volatile"):
+                os.chmod(f"{work}/{name}", 0o700)
+
+
+def mount_image(layers: Sequence[str], target: str) -> None:
+    """Mount an image read-only at the new directory `target`."""
+    os.makedirs(target)
+    # An overlay without an upper layer needs two lower ones: the empty target is the last.
+    options = f"lowerdir={_lower_layers(layers)}:{_escaped(target)}"
+    linux.mount("overlay", target, "overlay", linux.MS_RDONLY | linux.MS_NODEV, options)
+
+
+def make_mount_point(path: str, *, is_file: bool) -> None:
+    """Create an empty file or directory with its parents, unless something is there."""
+    if os.path.exists(path):
+        return
+    os.makedirs(os.path.dirname(path) if is_file else path, exist_ok=True)
+    if is_file:
+        os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644))
+
+
+def _lower_layers(layers: Sequence[str]) -> str:
+    """Changes into their directory, because all names together have to fit into a page."""
+    os.chdir(os.path.dirname(layers[0]))
+    return ":".join(os.path.basename(layer) for layer in layers)
+
+
+def _escaped(path: str) -> str:
+    return path.replace("\\", "\\\\").replace(",", "\\,").replace(":", "\\:")
+
+
+def _make_like(path: str, original: str) -> None:
+    os.mkdir(path)
+    with contextlib.suppress(FileNotFoundError):
+        status = os.stat(original)
+        os.chmod(path, stat.S_IMODE(status.st_mode) | stat.S_IRWXU)
+        if os.getuid() == 0:
+            with contextlib.suppress(OSError):  # The owner has no id in this user namespace.
+                os.chown(path, status.st_uid, status.st_gid)
+
+
+def _copy_run(run: str) -> None:
+    """Installed programs count on their directories in /run; the node's sockets stay out."""
+    for name in _entries("/run"):
+        original = f"/run/{name}"
+        with contextlib.suppress(FileExistsError, FileNotFoundError):
+            if os.path.islink(original):
+                os.symlink(os.readlink(original), f"{run}/{name}")
+            elif os.path.isdir(original) and name != "secrets":
+                _make_like(f"{run}/{name}", original)
+
+
+def _kind(path: str) -> mount_plan.Kind | None:
+    if os.path.islink(path):
+        return "link"
+    if os.path.isdir(path):
+        return "directory" if os.access(path, os.X_OK) else None
+    return "file" if os.path.isfile(path) else None
+
+
+def _entries(directory: str) -> list[str]:
+    try:
+        return os.listdir(directory)
+    except OSError:
+        return []

@@ -1,0 +1,109 @@
+"""Gives a container its own root, with its volumes in it.
+
+    /                 an image or the node's files, copy-on-write (`overlays`)
+    /proc /sys /dev   `kernel_files`
+    volumes           cloned from the node first, and attached when the node's files are out of
+                      reach, so that no symbolic link in an image or a volume can lead there
+
+Runs in a forked child with a mount namespace of its own: it must neither log nor import.
+"""
+
+import errno
+import os
+import stat
+from dataclasses import dataclass, replace
+
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.isolation import kernel_files, mount_plan, overlays
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
+from podling.node.runtime.shim.isolation.sandboxes import Sandbox
+from podling.node.runtime.shim.protocol import Bind, ProcessSpec
+
+_PROPAGATION = {"private": linux.MS_PRIVATE, "slave": linux.MS_SLAVE, "shared": linux.MS_SHARED}
+
+
+@dataclass(frozen=True, slots=True)
+class _Volume:
+    bind: Bind
+    tree: int
+    """Descriptor of the detached mounts."""
+    masked: tuple[str, ...] = ()
+    """Paths of the container at which the volume would reveal what is hidden."""
+
+
+def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
+    """Change this process's root; creates `spec.cwd` in it. Leaves descriptors open.
+
+    Raises OSError naming the call.
+    """
+    os.umask(0o022)
+    # Before the next line: a bidirectional volume has to remain a peer of the node's mount.
+    volumes = [_node_volume(bind, spec, node) for bind in spec.binds if not bind.layers]
+    linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
+    layers = overlays.Overlays(spec, in_user_namespace="user" in sandbox.namespaces)
+    layers.mount(node)
+    for number, bind in enumerate(spec.binds):
+        if bind.layers:
+            volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
+    kernel_files.mount(layers.root, spec, sandbox)
+    linux.pivot_root(layers.root)
+    for volume in sorted(volumes, key=lambda each: os.path.realpath(each.bind.target).count("/")):
+        _attach(volume)
+    for directory in filter(None, (spec.root.home, spec.cwd)):
+        os.makedirs(os.path.realpath(directory), exist_ok=True)
+    if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
+        os.chown(spec.root.home, spec.user, -1)
+    for path in filter(os.path.exists, spec.root.read_only_paths):
+        linux.bind(path, path, read_only=True)
+    for path in spec.root.masked_paths:
+        _mask(path)
+    for mount in layers.writable if spec.root.read_only else ():
+        linux.set_read_only(mount, recursive=False)
+
+
+def _node_volume(bind: Bind, spec: ProcessSpec, node: NodeFiles) -> _Volume:
+    if not os.path.exists(bind.source):
+        raise _cannot_mount(bind, "it does not exist")
+    bind = replace(bind, source=os.path.realpath(bind.source))
+    tree = linux.clone_tree(bind.source)
+    linux.set_propagation(tree, _PROPAGATION[bind.propagation])
+    if bind.read_only:
+        linux.set_read_only(tree, recursive=bind.recursive_read_only)
+    if bind.device or bind.propagation == "shared":  # A mask would propagate to the node.
+        return _Volume(bind, tree)
+    secret = [node.hidden]
+    if not spec.root.privileged and (bind.source == "/" or mount_plan.is_in(bind.source, "/dev")):
+        secret += kernel_files.disks()
+    return _Volume(bind, tree, tuple(mount_plan.seen_through(bind, secret)))
+
+
+def _image_volume(bind: Bind, directory: str) -> _Volume:
+    overlays.mount_image(bind.layers, directory)
+    source = os.path.realpath(os.path.join(directory, bind.source))
+    if not mount_plan.is_in(source, os.path.realpath(directory)) or not os.path.exists(source):
+        raise _cannot_mount(bind, "the image has no such path")
+    return _Volume(bind, linux.clone_tree(source))
+
+
+def _attach(volume: _Volume) -> None:
+    target = os.path.realpath(volume.bind.target)
+    if target == "/" or mount_plan.is_in(target, "/proc"):
+        raise _cannot_mount(volume.bind, "a volume cannot replace the root or be in /proc")
+    is_directory = stat.S_ISDIR(os.fstat(volume.tree).st_mode)
+    overlays.make_mount_point(target, is_file=not is_directory)
+    if os.path.isdir(target) != is_directory:
+        raise _cannot_mount(volume.bind, "one is a file and the other a directory")
+    linux.attach_tree(volume.tree, target)
+    for path in volume.masked:
+        _mask(path)
+
+
+def _mask(path: str) -> None:
+    if os.path.isdir(path):
+        linux.mount("tmpfs", path, "tmpfs", linux.MS_RDONLY)
+    elif os.path.exists(path):
+        linux.bind(os.devnull, path)
+
+
+def _cannot_mount(bind: Bind, reason: str) -> OSError:
+    return OSError(errno.EINVAL, f"cannot mount {bind.source} at {bind.target}: {reason}")

@@ -1,0 +1,188 @@
+"""Pod sandboxes: the namespaces that the containers of a pod share.
+
+A short-lived child creates them and the shim keeps them open, so a sandbox costs a few descriptors
+and no process. Only a shared PID namespace needs one as its init. Sandboxes end with the shim.
+"""
+
+import os
+import select
+import shutil
+import signal
+import socket
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final, NoReturn
+
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.isolation import privileges, user_namespaces
+from podling.node.runtime.shim.isolation.capabilities import Way
+from podling.node.runtime.shim.protocol import SandboxSpec, ShimError
+
+SHARED_MEMORY: Final = "mode=1777,size=65536k"
+"""Mount options of a pod's /dev/shm; the size is that of other runtimes."""
+
+_OK = b"\0"
+
+
+@dataclass(frozen=True, slots=True)
+class Sandbox:
+    """The namespaces of one pod."""
+
+    spec: SandboxSpec
+    namespaces: dict[str, int]
+    """Descriptors by their names in /proc/PID/ns. The root of `mnt` is the pod's /dev/shm."""
+    init: socket.socket | None
+    """The input of the PID namespace's init, which exits when this is closed."""
+
+    def paths(self, *names: str) -> tuple[str, ...]:
+        """Of those namespaces that the pod has; valid in the shim and in its forks."""
+        held = self.namespaces
+        return tuple(f"/proc/self/fd/{held[name]}" for name in names if name in held)
+
+    def close(self) -> None:
+        for fd in self.namespaces.values():
+            os.close(fd)
+        if self.init is not None:
+            self.init.close()
+
+
+class Sandboxes:
+    """Those of one shim, by id."""
+
+    def __init__(self, way: Way) -> None:
+        self._way = way
+        self._sandboxes: dict[str, Sandbox] = {}
+
+    def ids(self) -> list[str]:
+        return list(self._sandboxes)
+
+    def create(self, sandbox_id: str, spec: SandboxSpec) -> None:
+        """Replaces a sandbox of this id. Blocks for milliseconds. Raises ShimError, OSError."""
+        created = _create(spec, self._way)
+        self.delete(sandbox_id)
+        self._sandboxes[sandbox_id] = created
+
+    def get(self, sandbox_id: str) -> Sandbox:
+        """Raises ShimError `not_found`."""
+        sandbox = self._sandboxes.get(sandbox_id)
+        if sandbox is None:
+            raise ShimError("not_found", f"no sandbox {sandbox_id}")
+        if sandbox.init is not None and _is_closed(sandbox.init):
+            # Its init was killed, and every container with it: no process can enter any more.
+            self.create(sandbox_id, replace(sandbox.spec, network="".join(sandbox.paths("net"))))
+        return self._sandboxes[sandbox_id]
+
+    def delete(self, sandbox_id: str) -> None:
+        """An unknown sandbox is no error."""
+        if sandbox := self._sandboxes.pop(sandbox_id, None):
+            sandbox.close()
+
+
+def _create(spec: SandboxSpec, way: Way) -> Sandbox:
+    wanted = {
+        "net": spec.network, "user": way == "user", "ipc": not spec.host_ipc, "uts": True,
+        "mnt": True, "pid_for_children": spec.shares_pids,
+    }  # fmt: skip
+    channel, remote = socket.socketpair()
+    init = socket.socketpair() if spec.shares_pids else None
+    sandbox = Sandbox(spec, {}, init[0] if init else None)
+    try:
+        with remote:
+            pid = linux.fork()
+            if pid == 0:
+                channel.close()
+                _build(spec, way, remote, init)
+        if way == "user":
+            _expect_ok(channel)
+            user_namespaces.map_node_ids(pid)
+            channel.send(_OK)
+        _expect_ok(channel)
+        for name in filter(wanted.get, wanted):
+            sandbox.namespaces[name] = os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY)
+    except BaseException:
+        sandbox.close()
+        raise
+    finally:
+        channel.close()
+        if init:
+            init[1].close()
+    return sandbox
+
+
+def _expect_ok(channel: socket.socket) -> None:
+    if (answer := channel.recv(4096)) != _OK:
+        reason = answer.decode(errors="replace") or "its process was killed"
+        raise ShimError("start_failed", f"cannot create the pod's namespaces: {reason}")
+
+
+def _is_closed(channel: socket.socket) -> bool:
+    poll = select.poll()
+    poll.register(channel, select.POLLHUP)
+    return bool(poll.poll(0))
+
+
+def _build(
+    spec: SandboxSpec,
+    way: Way,
+    shim: socket.socket,
+    init: tuple[socket.socket, socket.socket] | None,
+) -> NoReturn:
+    """In the child: create the namespaces, and stay in them until the shim has opened them."""
+    try:
+        if spec.network:
+            linux.join_namespaces([spec.network])
+        if way == "user":
+            linux.unshare(linux.CLONE_NEWUSER)
+            shim.send(_OK)
+            shim.recv(1)
+        ipc = 0 if spec.host_ipc else linux.CLONE_NEWIPC
+        linux.unshare(linux.CLONE_NEWNS | linux.CLONE_NEWUTS | ipc)
+        if spec.hostname:
+            socket.sethostname(spec.hostname)
+        for name, value in spec.sysctls.items():
+            _set_sysctl(name, value)
+        linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
+        os.chdir("/")
+        if init:
+            _start_init(*init)
+        # Also moves the init out of the node's files, which /proc/1/root would lead to.
+        linux.mount("shm", "/dev", "tmpfs", linux.MS_RESTRICTED, SHARED_MEMORY)
+        linux.pivot_root("/dev")
+        shim.send(_OK)
+        shim.recv(1)
+    except (OSError, ValueError) as error:
+        shim.send(linux.describe(error).encode())
+    finally:
+        os._exit(0)
+
+
+def _set_sysctl(name: str, value: str) -> None:
+    try:
+        Path("/proc/sys", name.translate(str.maketrans("./", "/."))).write_text(value)
+    except OSError as error:
+        raise OSError(error.errno, f"sysctl {name}={value}: {error.strerror}") from None
+
+
+def _start_init(ours: socket.socket, its: socket.socket) -> None:
+    """`cat` is a small init that every machine has: with SIGCHLD ignored, the kernel reaps."""
+    program = shutil.which("cat") or "/bin/cat"
+    linux.bind(program, program, read_only=True)  # Containers reach it as /proc/1/exe.
+    linux.unshare(linux.CLONE_NEWPID)
+    if linux.fork_sibling() == 0:
+        try:
+            os.setsid()
+            for number in (0, 1, 2):
+                os.dup2(its.fileno(), number)
+            linux.close_all_but(())
+            signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+            privileges.withhold(range(64))
+            os.execve(program, ["cat"], {})
+        except OSError:
+            os.write(1, b"!")
+        finally:
+            os._exit(1)
+    # The echo shows that it has loaded its libraries.
+    ours.settimeout(30)
+    ours.send(_OK)
+    if ours.recv(1) != _OK:
+        raise OSError(f"cannot run {program} as the init of the pod")

@@ -1,0 +1,30 @@
+"""Id maps of user namespaces, for nodes without CAP_SYS_ADMIN (user_namespaces(7))."""
+
+import os
+from pathlib import Path
+
+from podling.node.runtime.shim import linux
+
+
+def map_node_ids(pid: int) -> None:
+    """Give the new user namespace of `pid` all ids that this process may use, unchanged."""
+    if os.getuid() != 0:
+        _map_one(str(pid), (os.getuid(), os.getgid()), (os.getuid(), os.getgid()))
+        return
+    for name in ("uid_map", "gid_map"):
+        ranges = map(str.split, Path("/proc/self", name).read_text().splitlines())
+        lines = "".join(f"{first} {first} {count}\n" for first, _, count in ranges)
+        Path(f"/proc/{pid}", name).write_text(lines)
+
+
+def enter_as(user: int, group: int) -> None:
+    """Enter a new user namespace in which this process's own user and group have these ids."""
+    outside = os.getuid(), os.getgid()
+    linux.unshare(linux.CLONE_NEWUSER)
+    _map_one("self", (user, group), outside)
+
+
+def _map_one(process: str, inside: tuple[int, int], outside: tuple[int, int]) -> None:
+    Path("/proc", process, "setgroups").write_bytes(b"deny")
+    for name, inner, outer in zip(("uid_map", "gid_map"), inside, outside, strict=True):
+        Path("/proc", process, name).write_bytes(b"%d %d 1" % (inner, outer))
