@@ -6,6 +6,7 @@ simulation can hand in a seeded one.
 
 import random
 import secrets
+import string
 import uuid
 from collections.abc import Callable
 
@@ -21,6 +22,11 @@ def random_uuid() -> str:
 def random_u64() -> int:
     """A random, non-zero, unsigned 64-bit number: cluster, member and request ids."""
     return secrets.randbits(64) or 1
+
+
+def random_word(length: int) -> str:
+    """A secret of small letters and digits."""
+    return "".join(secrets.choice(string.ascii_lowercase + string.digits) for _ in range(length))
 
 
 def system_rng() -> random.Random:

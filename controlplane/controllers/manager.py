@@ -117,8 +117,11 @@ class ControllerManager:
         config: ControllerConfig,
         context: ControllerContext,
         provider: CloudProvider | None = None,
+        folders: VolumeFolders | None = None,
     ) -> None:
-        """`provider`: where the nodes run; None: they are not looked after as instances."""
+        """`provider`: where the nodes run; None: they are not looked after as instances.
+        `folders`: of volumes, if they are not all below `config.volume_directory`."""
+        self._folders = folders
         self._config = config
         self._provider = provider
         self._context = context
@@ -202,7 +205,7 @@ class ControllerManager:
         """Those that need a folder."""
         if self._config.volume_directory is None:
             return []
-        folders = VolumeFolders(self._config.volume_directory)
+        folders = self._folders or VolumeFolders(self._config.volume_directory)
         context, workers = self._context, self._config.concurrent_syncs
         return [
             VolumeProvisioner(context, workers, folders),

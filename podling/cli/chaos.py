@@ -6,10 +6,11 @@ import click
 
 from podling.aiokit import ids
 from podling.cli.cluster import local_cluster
-from podling.cli.options import directory
+from podling.cli.options import directory, duration
 from podling.launcher.chaos import Chaos
-from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
+from podling.launcher.machines import link_faults
+from podling.launcher.machines.link_faults import Fault
 
 
 @click.group()
@@ -28,15 +29,44 @@ def _command(verb: str, done: str, help_text: str) -> None:
     @click.argument("target")
     @click.pass_obj
     def act(layout: Layout, target: str, namespace: str) -> None:
-        try:
-            breaker = Chaos(local_cluster(layout), ids.system_rng())
-            action: Callable[[str, str], str] = getattr(breaker, verb)
-            click.echo(f"{done} {action(target, namespace)}")
-        except LauncherError as error:
-            raise click.ClickException(str(error)) from None
+        breaker = Chaos(local_cluster(layout), ids.system_rng())
+        action: Callable[[str, str], str] = getattr(breaker, verb)
+        click.echo(f"{done} {action(target, namespace)}")
 
 
 _command("kill", "killed", "Kill TARGET, as if its power were cut. It stays dead until `up`.")
 _command("pause", "paused", "Stop TARGET in its tracks: it lives, keeps its sockets, does nothing.")
 _command("resume", "resumed", "Let a paused TARGET go on.")
 _command("restart", "restarted", "Kill TARGET and start it again.")
+
+
+@chaos.command()
+@directory
+@click.argument("machines", nargs=-1, required=True)
+@click.option("--one-way", is_flag=True, help="Only what this machine sends is lost.")
+@click.pass_obj
+def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
+    """Drop every packet between this machine and MACHINES, until `heal`. Takes root."""
+    link_faults.inject(local_cluster(layout), machines, Fault(loss=1.0, one_way=one_way))
+    click.echo(f"cut the link to {', '.join(machines)}")
+
+
+@chaos.command()
+@directory
+@click.argument("machines", nargs=-1, required=True)
+@click.option("--by", type=duration, default="100ms", show_default=True, help="In each direction.")
+@click.option("--loss", type=click.FloatRange(0, 100), default=0, help="Per cent of the packets.")
+@click.pass_obj
+def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> None:
+    """Delay and lose packets between this machine and MACHINES, until `heal`. Takes root."""
+    link_faults.inject(local_cluster(layout), machines, Fault(by, loss / 100))
+    click.echo(f"slowed the link to {', '.join(machines)}")
+
+
+@chaos.command()
+@directory
+@click.pass_obj
+def heal(layout: Layout) -> None:
+    """End what `cut` and `delay` did on this machine."""
+    healed = link_faults.heal(local_cluster(layout))
+    click.echo(f"healed the link to {', '.join(healed)}" if healed else "no link was broken here")

@@ -1,22 +1,35 @@
 """`podling up` and `down`: the life of a cluster."""
 
 import shlex
+from pathlib import Path
 from typing import Any
 
 import click
 from click.core import ParameterSource
 
 from podling.aiokit import ids
+from podling.aiokit.clock import system_wall_clock
+from podling.cli.lazy_group import load_command
 from podling.cli.options import directory
 from podling.launcher.cluster_file import HOLLOW_NODES_MAX, Cluster
-from podling.launcher.errors import LauncherError
+from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.layout import Layout
-from podling.launcher.local_cluster import ClusterSpec, LocalCluster
+from podling.launcher.local_cluster import LocalCluster
+from podling.launcher.machines import roster
+from podling.launcher.machines.administration import Administration
 from podling.launcher.timings import PROFILES
+
+FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+ON_A_MACHINE = {"replicas": 1, "nodes": 1, "timings": "machines"}
+"""The defaults with --advertise."""
+
+
+def say(text: str) -> None:
+    click.echo(text, err=True)
 
 
 def local_cluster(layout: Layout) -> LocalCluster:
-    return LocalCluster(layout, ids.system_rng(), lambda text: click.echo(text, err=True))
+    return LocalCluster(layout, ids.system_rng(), say)
 
 
 @click.command()
@@ -39,40 +52,71 @@ def local_cluster(layout: Layout) -> LocalCluster:
     default="local",
     show_default=True,
     type=click.Choice(sorted(PROFILES)),
-    help="Time constants: fast ones for one machine, or those of upstream Kubernetes.",
+    help="Time constants: fast ones for one machine, for several, or those of upstream Kubernetes.",
 )
+@click.option(
+    "--advertise",
+    default="",
+    metavar="ADDRESS",
+    help="Begin a cluster that other machines join, with one replica and one node here.",
+)
+@click.option("--name", default="", help="Of this machine, with --advertise; else its hostname.")
+@click.option(
+    "--shared-volumes",
+    type=click.Path(exists=True, file_okay=False, resolve_path=True),
+    help="A folder that every machine mounts, for the StorageClass podling-shared.",
+)
+@click.option("--restore", type=FILE, help="Begin with the content of a `podling backup`.")
+@click.option("--etcd-servers", default="", help="URLs of an etcd to keep the objects in.")
+@click.option("--etcd-cafile", type=FILE, help="The authority of that etcd.")
+@click.option("--etcd-certfile", type=FILE, help="A client certificate for that etcd.")
+@click.option("--etcd-keyfile", type=FILE, help="Its key.")
 @click.option(
     "--timeout", default=120.0, show_default=True, help="Seconds for all of it, until all is Ready."
 )
 @click.pass_context
-def up(context: click.Context, /, timeout: float, **spec: Any) -> None:
+def up(context: click.Context, /, timeout: float, restore: Path | None, **options: Any) -> None:
     """Make a cluster, or start what is missing of one; return when all is Ready.
 
     --replicas, --nodes and --timings are for a new cluster; one that is there keeps its own.
     """
     layout: Layout = context.obj
-    try:
-        cluster = local_cluster(layout).up(ClusterSpec(**spec), timeout)
-    except LauncherError as error:
-        raise click.ClickException(str(error)) from None
-    _tell_kept(context, cluster)
+    given = {name: value for name, value in options.items() if _is_given(context, name)}
+    spec = ClusterSpec(**(ON_A_MACHINE | given if options["advertise"] else given))
+    if restore is not None:
+        context.invoke(load_command("podling.cli.backup:restore"), path=restore, spec=spec)
+    cluster = local_cluster(layout).up(spec, timeout)
+    _warn_ignored(context, cluster)
+    announce(layout, cluster)
+    if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
+        click.echo("on up to two more machines, within an hour:")
+        click.echo(f"  {Administration(layout, system_wall_clock).join_command(uses=2)}")
+
+
+def announce(layout: Layout, cluster: Cluster) -> None:
     click.echo(f"the cluster is up at {cluster.api_url}")
     click.echo(f"  export KUBECONFIG={shlex.quote(str(layout.kubeconfig))}")
     click.echo("  podling kubectl get nodes")
 
 
-def _tell_kept(context: click.Context, cluster: Cluster) -> None:
-    """Say which options were given in vain, to a cluster that has its shape already."""
+def _is_given(context: click.Context, option: str) -> bool:
+    return context.get_parameter_source(option) == ParameterSource.COMMANDLINE
+
+
+def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
+    """Say which options have no effect on a cluster that has its shape already."""
     has = {
         "replicas": len(cluster.replicas),
         "nodes": len(cluster.nodes),
         "max_nodes": cluster.max_nodes,
         "timings": cluster.timings,
+        "advertise": cluster.machine.address if cluster.machine else "none",
+        "name": cluster.machine.name if cluster.machine else "none",
+        "shared_volumes": cluster.shared_volumes or "none",
+        "etcd_servers": cluster.etcd_servers or "none",
     }
     for name, value in has.items():
-        if context.get_parameter_source(name) == ParameterSource.COMMANDLINE and (
-            context.params[name] != value
-        ):
+        if _is_given(context, name) and context.params[name] != value:
             click.echo(
                 f"--{name.replace('_', '-')} is for a new cluster; this one keeps its own: {value}",
                 err=True,
@@ -85,8 +129,5 @@ def _tell_kept(context: click.Context, cluster: Cluster) -> None:
 @click.pass_obj
 def down(layout: Layout, purge: bool) -> None:
     """Stop every process of the cluster. Its objects are kept for the next `up`."""
-    try:
-        local_cluster(layout).down(purge=purge)
-    except LauncherError as error:
-        raise click.ClickException(str(error)) from None
+    local_cluster(layout).down(purge=purge)
     click.echo("the cluster is down")

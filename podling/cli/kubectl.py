@@ -31,7 +31,7 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
     if not layout.kubeconfig.exists():
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")
     # A store alone, which has a lock of its own, answers no kubectl.
-    locks = (layout.root / "run").glob("replica-*[0-9].lock")
+    locks = [*(layout.root / "run").glob("replica-*[0-9].lock"), layout.lock("machine")]
     if all(process_lock.holder(lock) is None for lock in locks):
         raise click.ClickException(f"the cluster in {layout.root} is down; start it: podling up")
     environment = os.environ | {"KUBECONFIG": str(layout.kubeconfig)}

@@ -18,8 +18,11 @@ class LazyGroup(click.Group):
         return list(self._places)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in self._places:
-            return None
-        module, attribute = self._places[cmd_name].split(":")
-        command = getattr(importlib.import_module(module), attribute)
-        return command if isinstance(command, click.Command) else None
+        return load_command(self._places[cmd_name]) if cmd_name in self._places else None
+
+
+def load_command(place: str) -> click.Command:
+    """Import the command at `module:attribute`."""
+    module, attribute = place.split(":")
+    command: click.Command = getattr(importlib.import_module(module), attribute)
+    return command

@@ -7,6 +7,7 @@ import click
 
 from podling import __version__
 from podling.cli.lazy_group import LazyGroup
+from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 
 DEFAULT_DIR = "~/.podling"
@@ -15,6 +16,14 @@ COMMANDS = {
     "up": "podling.cli.cluster:up",
     "down": "podling.cli.cluster:down",
     "status": "podling.cli.status:status",
+    "join": "podling.cli.machines:join",
+    "token": "podling.cli.machines:token",
+    "machine": "podling.cli.machines:machine",
+    "kubeconfig": "podling.cli.machines:kubeconfig",
+    "install": "podling.cli.maintenance:install",
+    "supervise": "podling.cli.maintenance:supervise",
+    "upgrade": "podling.cli.maintenance:upgrade",
+    "backup": "podling.cli.backup:backup",
     "kubectl": "podling.cli.kubectl:kubectl",
     "image": "podling.cli.image:image",
     "chaos": "podling.cli.chaos:chaos",
@@ -32,12 +41,12 @@ class MainGroup(LazyGroup):
     """All commands there are."""
 
     def invoke(self, ctx: click.Context) -> Any:
-        """A file that cannot be had is told in a line; what else goes wrong is a defect."""
+        """A refusal or an unusable file is reported in a line; what else goes wrong is a defect."""
         try:
             return super().invoke(ctx)
         except BrokenPipeError:
             raise
-        except OSError as error:
+        except (LauncherError, OSError) as error:
             raise click.ClickException(str(error)) from error
 
 

@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 
 import click
 
+from podling.aiokit import durations
 from podling.launcher.layout import Layout
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -26,3 +27,8 @@ def directory(function: Function) -> Function:
         is_eager=True,
         help="Where everything of the cluster lives.",
     )(function)
+
+
+def duration(text: str) -> float:
+    """The type of an option such as `--ttl 1h30m`; its value is seconds."""
+    return durations.parse(text)

@@ -33,7 +33,8 @@ def server(layout: Layout, name: str) -> None:
     """
     _check(layout, name)
     store = 0
-    if process_lock.holder(layout.lock(store_of(name))) is None:
+    has_store = cluster_file.load(layout.cluster_file).stores
+    if has_store and process_lock.holder(layout.lock(store_of(name))) is None:
         store = _start_beside(layout, store_of(name))
     try:
         sys.exit(_run(layout, name))

@@ -1,14 +1,18 @@
 """`podling status`: who runs, who leads."""
 
+import dataclasses
 import json
 from collections.abc import Sequence
 
 import click
 
+from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory
+from podling.launcher import cluster_file
 from podling.launcher.cluster_file import HOLLOW_NODES
-from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
+from podling.launcher.machines import diagnosis
+from podling.launcher.machines.diagnosis import MachineState
 from podling.launcher.status import ClusterStatus, observe
 
 
@@ -17,12 +21,36 @@ from podling.launcher.status import ClusterStatus, observe
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
 @click.pass_obj
 def status(layout: Layout, output: str) -> None:
-    """Show each replica's role, term and indexes, each node, and each process with its pid."""
-    try:
-        seen = observe(layout)
-    except LauncherError as error:
-        raise click.ClickException(str(error)) from None
-    click.echo(json.dumps(seen.to_json(), indent=2) if output == "json" else _text(seen))
+    """Show this machine's replicas, nodes and processes; of several machines, what is wrong."""
+    seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
+    content, text = seen.to_json(), _text(seen)
+    if cluster.machine is not None:
+        machines = diagnosis.observe(layout, cluster)
+        problems = list(diagnosis.problems(machines, system_wall_clock()))
+        content |= {"machines": list(map(dataclasses.asdict, machines)), "problems": problems}
+        replicas = sum(each.machine.has_replica for each in machines)
+        spare = replicas - 1 if cluster.etcd_servers else (replicas - 1) // 2
+        well = (
+            f"nothing is wrong; the API survives the loss of {spare} of its {replicas} machine(s)"
+        )
+        text = "\n".join([text, "", *_machines(machines), "", *(problems or [well])])
+    click.echo(json.dumps(content, indent=2) if output == "json" else text)
+
+
+def _machines(states: list[MachineState]) -> list[str]:
+    rows = [("MACHINE", "ADDRESS", "VERSION", "REPLICA", "NODE READY", "LINKS")]
+    for state in states:
+        machine, report = state.machine, state.report
+        version = role = links = "?"
+        if report is not None:
+            version, role = report.version, report.store or "on etcd"
+            links = ", ".join(
+                f"{name} " + ("down" if link.error else f"{link.round_trip * 1000:.1f} ms")
+                for name, link in report.links.items()
+            )
+        parts = role if machine.has_replica else "-", state.ready if machine.has_node else "-"
+        rows.append((machine.name, machine.address, version, *parts, links))
+    return aligned(rows)
 
 
 def _text(seen: ClusterStatus) -> str:
@@ -32,8 +60,8 @@ def _text(seen: ClusterStatus) -> str:
     for replica in seen.replicas:
         numbers = (replica.term, replica.commit_index, replica.applied_index)
         facts = (*numbers, replica.pid, replica.store_pid)
-        told = ("-" if fact is None else str(fact) for fact in facts)
-        replicas.append((replica.name, replica.role, *told))
+        cells = ("-" if fact is None else str(fact) for fact in facts)
+        replicas.append((replica.name, replica.role, *cells))
     nodes = [("NODE", "READY", "ADDRESS", "PID", "SHIM")]
     for node in seen.nodes:
         pid, shim = (str(number or "-") for number in (node.pid, node.shim_pid))
@@ -42,10 +70,11 @@ def _text(seen: ClusterStatus) -> str:
         ready = f"{hollow.ready}/{hollow.count}"
         nodes.append((HOLLOW_NODES, ready, "-", str(hollow.pid or "-"), "-"))
     title = f"cluster in {seen.directory}, API at {seen.api_url}"
-    return "\n".join([title, "", *_aligned(replicas), "", *_aligned(nodes)])
+    return "\n".join([title, "", *aligned(replicas), "", *aligned(nodes)])
 
 
-def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
+def aligned(rows: Sequence[Sequence[str]]) -> list[str]:
+    """The lines of a table, as kubectl prints one."""
     widths = [max(len(cell) for cell in column) + 3 for column in zip(*rows, strict=True)]
     return [
         "".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()

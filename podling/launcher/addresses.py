@@ -21,6 +21,7 @@ from podling.launcher.errors import LauncherError
 API_PORT = 6443
 PEER_PORT = 2380
 GRPC_PORT = 6444
+AGENT_PORT = 6445
 KUBELET_PORT = 10250
 DNS_PORT = 53
 DNS_PORT_UNPRIVILEGED = 1053
@@ -33,19 +34,19 @@ class AddressError(LauncherError):
 
 
 def design(
-    replicas: int, nodes: int, timings: str, rng: random.Random, new_id: Callable[[], int]
+    replicas: int,
+    nodes: int,
+    timings: str,
+    rng: random.Random,
+    new_id: Callable[[], int],
+    former: Cluster | None = None,
 ) -> tuple[Cluster, socket.socket]:
-    """A new cluster on a network of its own, and its API listener, bound already."""
-    for _ in range(ATTEMPTS):
-        prefix = f"127.{rng.randrange(2, 255)}"
-        listener = _try_listen(f"{prefix}.0.1", API_PORT)
-        if listener is not None:
-            break
-    else:
-        raise AddressError(
-            f"no free network: port {API_PORT} is taken in every 127.x.0.0/16 that was tried; "
-            "a server that listens on all addresses of this machine blocks it"
-        )
+    """A new cluster on a network of its own, and its API listener, bound already.
+
+    One that is restored has the network of the `former` one: its Services have addresses there.
+    """
+    listener = _listen_anywhere(rng) if former is None else listen(former)
+    prefix = listener.getsockname()[0].removesuffix(".0.1")
     cluster = Cluster(
         version=VERSION,
         cluster_id=new_id(),
@@ -70,6 +71,11 @@ def another_node(cluster: Cluster) -> NodeEntry:
     return replace(_node(f"node-{number}", address), autoscaled=True)
 
 
+def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
+    """The one node of a machine, at the address that the machine advertises."""
+    return replace(_node(name, cluster.dns_address), address=address, kubelet_port=KUBELET_PORT)
+
+
 def listen(cluster: Cluster) -> socket.socket:
     """The API listener of a cluster that has its addresses already; raises AddressError."""
     listener = _try_listen(cluster.api_address, cluster.api_port)
@@ -79,6 +85,16 @@ def listen(cluster: Cluster) -> socket.socket:
             "is in use by another program: end that one, or make another cluster with --dir"
         )
     return listener
+
+
+def _listen_anywhere(rng: random.Random) -> socket.socket:
+    for _ in range(ATTEMPTS):
+        if listener := _try_listen(f"127.{rng.randrange(2, 255)}.0.1", API_PORT):
+            return listener
+    raise AddressError(
+        f"no free network: port {API_PORT} is taken in every 127.x.0.0/16 that was tried; "
+        "a server that listens on all addresses of this machine blocks it"
+    )
 
 
 def _replica(name: str, address: str, member_id: int) -> ReplicaEntry:

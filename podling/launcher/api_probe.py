@@ -17,6 +17,13 @@ ERROR_TEXT_MAX = 500
 class ProbeError(Exception):
     """No answer, or not the one that was hoped for."""
 
+    def __init__(self, text: str, status: int = 0, message: str = "") -> None:
+        super().__init__(text)
+        self.status = status
+        """Of HTTP; 0 if there was no answer."""
+        self.message = message or text
+        """What the server said, if it did."""
+
 
 @dataclass(frozen=True, slots=True)
 class ApiProbe:
@@ -32,8 +39,14 @@ class ApiProbe:
 
     def get(self, address: str, port: int, path: str, timeout: float) -> bytes:
         """The body of a 200 answer; raises ProbeError."""
+        return self.send("GET", address, port, path, b"", timeout)
+
+    def send(
+        self, method: str, address: str, port: int, path: str, body: bytes, timeout: float
+    ) -> bytes:
+        """`Asking.request`, on a connection of its own."""
         with self.asking(timeout) as ask:
-            return ask.get(address, port, path)
+            return ask.request(method, address, port, path, body)
 
     def asking(self, timeout: float) -> "Asking":
         """For several questions, each to be answered in `timeout` seconds."""
@@ -66,8 +79,8 @@ class Asking:
         """The body of a 200 answer; raises ProbeError."""
         return self.request("GET", address, port, path)
 
-    def request(self, method: str, address: str, port: int, path: str) -> bytes:
-        """As `get`, for any method that needs no body."""
+    def request(self, method: str, address: str, port: int, path: str, body: bytes = b"") -> bytes:
+        """As `get`, for any method; `body` is JSON."""
         connection = self._connections.get((address, port))
         if connection is None:
             connection = http.client.HTTPSConnection(
@@ -75,21 +88,22 @@ class Asking:
             )
             self._connections[address, port] = connection
         try:
-            connection.request(method, path)
+            connection.request(method, path, body or None, {"Content-Type": "application/json"})
             response = connection.getresponse()
-            body = response.read()
+            answer = response.read()
         except (OSError, http.client.HTTPException) as error:
             connection.close()  # the next question opens it anew
             raise ProbeError(f"{address}:{port} does not answer: {error}") from error
-        if response.status != http.HTTPStatus.OK:
-            raise ProbeError(f"{address}:{port}{path} answers {response.status}: {_told(body)}")
-        return body
+        if response.status not in (http.HTTPStatus.OK, http.HTTPStatus.CREATED):
+            status, message = response.status, _message(answer)
+            raise ProbeError(f"{address}:{port}{path} answers {status}: {message}", status, message)
+        return answer
 
     def get_json(self, address: str, port: int, path: str) -> Any:
         return json.loads(self.get(address, port, path))
 
 
-def _told(body: bytes) -> str:
+def _message(body: bytes) -> str:
     """What an answer says to people: the message of a Status, or the text as it is."""
     try:
         return str(json.loads(body)["message"])

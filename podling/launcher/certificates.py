@@ -53,6 +53,8 @@ class Authority:
         self._certificate = certificate
         self._key = key
         self._clock = clock
+        self.lifetime = LIFETIME
+        """Of the certificates that it signs."""
 
     @classmethod
     def create(cls, name: str, clock: WallClock) -> "Authority":
@@ -74,7 +76,7 @@ class Authority:
         subject = _name(Subject(name))
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         certificate = (
-            _builder(subject, subject, key, clock)
+            _builder(subject, subject, key.public_key(), clock, LIFETIME)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
             .add_extension(_usage(authority=True), critical=True)
             .add_extension(identifier, critical=False)
@@ -111,8 +113,8 @@ class Authority:
             ) from error
 
     def save(self, certificate: Path, key: Path) -> None:
-        write_private(key, _key_pem(self._key))
-        write_private(certificate, _pem(self._certificate))
+        write_private(key, _key_pem(self._key), durable=True)
+        write_private(certificate, _pem(self._certificate), durable=True)
 
     @property
     def pem(self) -> bytes:
@@ -143,8 +145,19 @@ class Authority:
     def sign(self, subject: Subject) -> tuple[bytes, bytes]:
         """A certificate for both ends of TLS, and its new key, as PEM texts."""
         private = ec.generate_private_key(ec.SECP256R1())
+        return self._certify(subject, private.public_key()), _key_pem(private)
+
+    def sign_request(self, subject: Subject, request: str) -> str:
+        """A certificate of `subject` for the key of a CSR; both are PEM. Raises ValueError."""
+        parsed = x509.load_pem_x509_csr(request.encode())
+        key = parsed.public_key()
+        if not isinstance(key, ec.EllipticCurvePublicKey) or not parsed.is_signature_valid:
+            raise ValueError("it is not signed with its own elliptic-curve key")
+        return self._certify(subject, key).decode()
+
+    def _certify(self, subject: Subject, key: ec.EllipticCurvePublicKey) -> bytes:
         builder = (
-            _builder(_name(subject), self._certificate.subject, private, self._clock)
+            _builder(_name(subject), self._certificate.subject, key, self._clock, self.lifetime)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(_usage(authority=False), critical=True)
             .add_extension(
@@ -160,7 +173,7 @@ class Authority:
         )
         if names := _alternative_names(subject):
             builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
-        return _pem(builder.sign(self._key, hashes.SHA256())), _key_pem(private)
+        return _pem(builder.sign(self._key, hashes.SHA256()))
 
     def check(self, subject: Subject, certificate: Path, key: Path) -> None:
         """Raise ValueError, with the reason, unless `issue` may have written these files."""
@@ -181,13 +194,30 @@ class Authority:
             raise ValueError(f"it ended on {found.not_valid_after_utc:%Y-%m-%d}")
 
 
+def signing_request(key: Path) -> str:
+    """A CSR (PKCS #10, PEM) for the key in that file, which is made if it is not there."""
+    if not key.exists():
+        write_private(key, _key_pem(ec.generate_private_key(ec.SECP256R1())), durable=True)
+    private = serialization.load_pem_private_key(key.read_bytes(), password=None)
+    if not isinstance(private, ec.EllipticCurvePrivateKey):
+        raise CredentialsError(f"{key} is not an elliptic-curve key: remove it")
+    builder = x509.CertificateSigningRequestBuilder().subject_name(_name(Subject(key.stem)))
+    return builder.sign(private, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()
+
+
+def validity(certificate: Path) -> tuple[float, float]:
+    """Its notBefore and notAfter, in seconds since the epoch. Raises OSError or ValueError."""
+    found = x509.load_pem_x509_certificate(certificate.read_bytes())
+    return found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp()
+
+
 def ensure_token_key(path: Path) -> bytes:
     """The key that signs the tokens of service accounts, PEM; made if it is not there.
 
     Raises CredentialsError for a file that holds none: making another one would end every token.
     """
     if not path.exists():
-        write_private(path, _key_pem(ec.generate_private_key(ec.SECP256R1())))
+        write_private(path, _key_pem(ec.generate_private_key(ec.SECP256R1())), durable=True)
     try:
         pem = path.read_bytes()
         serialization.load_pem_private_key(pem, password=None)
@@ -222,17 +252,21 @@ def _named(certificate: x509.Certificate) -> list[x509.GeneralName]:
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, clock: WallClock
+    subject: x509.Name,
+    issuer: x509.Name,
+    key: ec.EllipticCurvePublicKey,
+    clock: WallClock,
+    lifetime: datetime.timedelta,
 ) -> x509.CertificateBuilder:
     now = datetime.datetime.fromtimestamp(clock(), datetime.UTC)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
-        .public_key(key.public_key())
+        .public_key(key)
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - BACKDATE)
-        .not_valid_after(now + LIFETIME)
+        .not_valid_after(now + lifetime)
     )
 
 

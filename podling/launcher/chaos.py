@@ -13,7 +13,7 @@ from typing import Any
 
 from podling.kube.kinds import POD
 from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import HOLLOW_NODES, Cluster, member_of, shim_of, store_of
+from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, member_of, shim_of, store_of
 from podling.launcher.errors import LauncherError
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.status import observe
@@ -87,8 +87,9 @@ class Chaos:
             self._cluster.check_startable()  # before it is too late
         if self._runs(hit) or hit.containers:
             self.kill(hit.processes[0] if hit.processes else target, namespace)
-        for name in reversed(hit.processes):
-            self._cluster.start(name)
+        for name in self._cluster.load().process_names:
+            if name in hit.processes:
+                self._cluster.start(name)
         return hit.description
 
     def _running(self, target: str, namespace: str) -> Target:
@@ -110,7 +111,7 @@ class Chaos:
         if target in {node.name for node in cluster.nodes}:
             # The agent first, lest it sees its shim die and says so.
             return Target(target, (target, shim_of(target)), node=target)
-        if target == HOLLOW_NODES and cluster.hollow_nodes:
+        if target in (HOLLOW_NODES, AGENT) and target in cluster.process_names:
             return Target(target, (target,))
         if target.startswith("pod/"):
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
@@ -124,7 +125,7 @@ class Chaos:
         leader = seen.leader
         if role == "leader":
             if leader is None:
-                raise ChaosError("there is no leader now; see: podling status")
+                raise ChaosError("there is no leader on this machine now; see: podling status")
             return _replica(f"{leader} (leader)", leader)
         followers = [replica.name for replica in seen.replicas if replica.role == "follower"]
         if not followers:
@@ -148,6 +149,8 @@ class Chaos:
         node = pod["spec"]["nodeName"]
         if node in cluster.hollow_node_names:
             raise ChaosError(f"pod {namespace}/{name} has no processes: {node} is a hollow node")
+        if node not in cluster.process_names:
+            raise ChaosError(f"pod {namespace}/{name} is on {node}: run this on its machine")
         return Target(f"pod {namespace}/{name} on {node}", node=node, containers=containers)
 
     def _signal(self, hit: Target, number: signal.Signals) -> None:

@@ -24,6 +24,8 @@ HOLLOW_NODES = "hollow-nodes"
 """The process of all hollow nodes, and its identity."""
 HOLLOW_LABEL = "podling.io/hollow"
 HOLLOW_NODES_MAX = 20_000
+AGENT = "machine"
+"""The agent of a machine in a cluster that has several, and its identity."""
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be parted into services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
@@ -51,6 +53,19 @@ class ReplicaEntry:
     grpc_port: int
     """`podling.cluster.v1`, health and reflection."""
 
+    @property
+    def api_url(self) -> str:
+        return f"https://{self.address}:{self.api_port}"
+
+    @property
+    def peer_url(self) -> str:
+        return f"https://{self.address}:{self.peer_port}"
+
+    @property
+    def etcd_socket(self) -> str:
+        """The name of the socket on which its store serves etcd's API (`Layout.socket`)."""
+        return f"{self.name}-etcd"
+
 
 @dataclass(frozen=True, slots=True)
 class NodeEntry:
@@ -63,6 +78,17 @@ class NodeEntry:
     """53 where this user may bind it, so that a resolver file can name the address alone."""
     autoscaled: bool = False
     """Whether it came because pods did not fit, and goes when it has nothing to do."""
+
+
+@dataclass(frozen=True, slots=True)
+class MachineEntry:
+    """This machine, in a cluster that has several."""
+
+    name: str
+    address: str
+    uid: str
+    joined: bool
+    """False on the machine that began the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,13 +105,19 @@ class Cluster:
     api_port: int
     dns_address: str
     timings: str
-    """A profile of `podling.launcher.timings`: `local` or `upstream`."""
+    """A profile of `podling.launcher.timings`, such as `local`."""
     replicas: tuple[ReplicaEntry, ...]
     nodes: tuple[NodeEntry, ...]
     max_nodes: int = 0
     """Nodes that the autoscaler may have, those of the beginning included; 0: none are added."""
     hollow_nodes: int = 0
     """Simulated nodes, all in one process."""
+    machine: MachineEntry | None = None
+    """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
+    shared_volumes: str = ""
+    """A folder that all machines mount, for the shared StorageClass."""
+    etcd_servers: str = ""
+    """URLs, with commas between them, of an etcd that takes the place of the replicas' stores."""
     established: bool = False
     """Whether all was Ready once. From then on each replica has a log, and an empty data directory
     is a loss, which must not take part under the old name."""
@@ -105,11 +137,22 @@ class Cluster:
         return str(list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1])
 
     @property
+    def stores(self) -> tuple[ReplicaEntry, ...]:
+        """The replicas that have a store."""
+        return () if self.etcd_servers else self.replicas
+
+    @property
+    def api_processes(self) -> tuple[str, ...]:
+        """The processes that accept connections at `api_url`."""
+        return (AGENT,) if self.machine else tuple(replica.name for replica in self.replicas)
+
+    @property
     def process_names(self) -> tuple[str, ...]:
         """Every process of the cluster, in the order in which they are started."""
         return (
-            *(store_of(replica.name) for replica in self.replicas),
+            *(store_of(replica.name) for replica in self.stores),
             *(replica.name for replica in self.replicas),
+            *([AGENT] if self.machine else []),
             *(shim_of(node.name) for node in self.nodes),
             *(node.name for node in self.nodes),
             *([HOLLOW_NODES] if self.hollow_nodes else []),
@@ -155,13 +198,18 @@ def _named(entries: tuple[Entry, ...], name: str) -> Entry:
 def load(path: Path) -> Cluster:
     """Read the file; raises ClusterFileError."""
     try:
-        content = yaml.load(path.read_text(), Loader=LOADER)
+        return parse(path.read_text(), str(path))
     except FileNotFoundError:
         raise ClusterFileError(
             f"no cluster in {path.parent} (there is no {path.name}); make one with: podling up"
         ) from None
     except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
         raise ClusterFileError(f"cannot read {path}: {error}; {REMEDY}") from error
+
+
+def parse(text: str, path: str) -> Cluster:
+    """The content of the file at `path`; raises ClusterFileError or YAMLError."""
+    content = yaml.load(text, Loader=LOADER)
     try:
         version = content["version"]
         if version != VERSION:
@@ -173,6 +221,7 @@ def load(path: Path) -> Cluster:
                 **content,
                 "replicas": tuple(ReplicaEntry(**entry) for entry in content["replicas"]),
                 "nodes": tuple(NodeEntry(**entry) for entry in content["nodes"]),
+                "machine": MachineEntry(**content["machine"]) if content.get("machine") else None,
             }
         )
         _check(cluster)
@@ -184,14 +233,14 @@ def load(path: Path) -> Cluster:
 def _check(cluster: Cluster) -> None:
     """Raises ValueError: processes would die of it one by one, and less clearly."""
     entries: list[ReplicaEntry | NodeEntry] = [*cluster.replicas, *cluster.nodes]
-    for part in (cluster, *entries):
+    for part in (cluster, *entries, *([cluster.machine] if cluster.machine else [])):
         _check_fields(part)
     known = [entry.name for entry in entries]
     for name in known:
         # Names become names of files, too.
         if names.dns_subdomain_errors(name) or known.count(name) > 1:
             raise ValueError(f"{name!r} cannot be a name")
-    if not cluster.replicas:
+    if not cluster.replicas and cluster.machine is None:
         raise ValueError("there is no replica")
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
@@ -201,7 +250,7 @@ def _check(cluster: Cluster) -> None:
         raise ValueError(f"network {cluster.network} is too small")
 
 
-def _check_fields(part: Cluster | ReplicaEntry | NodeEntry) -> None:
+def _check_fields(part: Cluster | MachineEntry | ReplicaEntry | NodeEntry) -> None:
     for field in dataclasses.fields(part):
         value = getattr(part, field.name)
         if field.type in (int, str, bool) and type(value) is not field.type:

@@ -1,15 +1,19 @@
 """The identities of a cluster: which certificates there are, and the administrator's kubeconfig."""
 
+import base64
+import datetime
 import ipaddress
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import yaml
 
 from podling.aiokit.clock import WallClock
-from podling.launcher.certificates import Authority, Subject, ensure_token_key
-from podling.launcher.cluster_file import HOLLOW_NODES, Cluster
-from podling.launcher.layout import ADMIN, Layout
+from podling.launcher import certificates
+from podling.launcher.certificates import Authority, CredentialsError, Subject, ensure_token_key
+from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, MachineEntry, ReplicaEntry
+from podling.launcher.layout import ADMIN, ETCD_FILES, Layout
+from podling.launcher.machines.roster import Machine
 from podling.launcher.private_files import write_private
 
 SCHEDULER = "scheduler"
@@ -19,6 +23,11 @@ SERVICE_ACCOUNTS = "sa"
 """Its key signs the tokens of service accounts; it has no certificate."""
 MASTERS = "system:masters"
 REPLICAS = "podling:replicas"
+MACHINES = "podling:machines"
+MACHINE_UID = "podling:machine-uid:"
+"""Begins a group that only one machine is in."""
+MACHINE_LIFETIME = datetime.timedelta(days=365)
+"""Of certificates in a cluster over several machines, whose agents rotate them."""
 
 API_HOST_NAMES = (
     "localhost",
@@ -35,20 +44,65 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
     All can be made again from the authority, so what is damaged or somebody else's is replaced,
     and `say` told of it. Raises CredentialsError.
     """
-    remedy = "start anew with: podling down --purge"
-    authority = Authority.load_or_create(
-        "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, remedy
-    )
-    for name, subject in _identities(cluster):
-        certificate = layout.certificate(name)
-        reason = authority.issue_unless_good(subject, certificate, layout.key(name))
-        if reason:
-            say(f"replaced the certificate {certificate}, which could not be used: {reason}")
-    ensure_token_key(layout.key(SERVICE_ACCOUNTS))
+    if cluster.replicas:
+        signer = authority(layout, cluster, clock)
+        for name, subject in _identities(cluster):
+            certificate = layout.certificate(name)
+            if reason := signer.issue_unless_good(subject, certificate, layout.key(name)):
+                say(f"replaced the certificate {certificate}, which could not be used: {reason}")
+        ensure_token_key(layout.key(SERVICE_ACCOUNTS))
+    else:
+        _check_unexpired(layout.certificate(AGENT), clock)
     if not _is_kubeconfig(layout.kubeconfig):
         if layout.kubeconfig.exists():
             say(f"replacing {layout.kubeconfig}, which is damaged")
         write_private(layout.kubeconfig, yaml.safe_dump(_kubeconfig(layout, cluster)))
+
+
+def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
+    """The cluster's, made if there is none. Raises CredentialsError."""
+    remedy = "start anew with: podling down --purge"
+    found = Authority.load_or_create(
+        "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, remedy
+    )
+    if cluster.machine is not None:
+        found.lifetime = MACHINE_LIFETIME
+    return found
+
+
+def renew(layout: Layout, cluster: Cluster, clock: WallClock) -> None:
+    """Sign every certificate again. The keys stay, so no reader finds a pair that does not fit."""
+    signer = authority(layout, cluster, clock)
+    for name, subject in _identities(cluster):
+        request = certificates.signing_request(layout.key(name))
+        write_private(layout.certificate(name), signer.sign_request(subject, request))
+
+
+def machine_identities(machine: Machine) -> dict[str, Subject]:
+    """Those that a joining machine requests. Only a replica's kubeconfig is an administrator's."""
+    identities = {AGENT: _agent(machine)}
+    if machine.has_node:
+        identities[machine.node_name] = _node(machine.node_name, machine.address)
+    if not machine.has_replica:
+        identities[ADMIN] = _agent(machine)
+    return identities
+
+
+def replica_files(layout: Layout) -> dict[str, str]:
+    """What every replica must have in `pki`, by name: each signs certificates and tokens."""
+    files = layout.key("ca"), layout.key(SERVICE_ACCOUNTS), *(layout.pki / n for n in ETCD_FILES)
+    return {file.name: file.read_text() for file in files if file.exists()}
+
+
+def _check_unexpired(certificate: Path, clock: WallClock) -> None:
+    try:
+        if certificates.validity(certificate)[1] <= clock():
+            raise ValueError("it has expired")
+    except (OSError, ValueError) as error:
+        raise CredentialsError(
+            f"{certificate} cannot be used ({error}): remove this machine from the cluster, run "
+            "`podling down --purge`, and join again"
+        ) from None
 
 
 def _is_kubeconfig(path: Path) -> bool:
@@ -73,10 +127,18 @@ def _identities(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
     if cluster.hollow_nodes:
         yield HOLLOW_NODES, Subject("podling:hollow-nodes")
     for node in cluster.nodes:
-        yield (
-            node.name,
-            Subject(f"system:node:{node.name}", ["system:nodes"], [node.address], [node.name]),
-        )
+        yield node.name, _node(node.name, node.address)
+    if cluster.machine is not None:
+        yield AGENT, _agent(cluster.machine)
+
+
+def _node(name: str, address: str) -> Subject:
+    return Subject(f"system:node:{name}", ["system:nodes"], [address], [name])
+
+
+def _agent(machine: Machine | MachineEntry) -> Subject:
+    groups = [MACHINES, MACHINE_UID + machine.uid]
+    return Subject(f"podling:machine:{machine.name}", groups, [machine.address])
 
 
 def _kubeconfig(layout: Layout, cluster: Cluster) -> dict[str, object]:
@@ -107,4 +169,28 @@ def kubeconfig(server: str, authority: str, certificate: str, key: str) -> dict[
             {"name": "podling", "context": {"cluster": "podling", "user": "podling-admin"}}
         ],
         "current-context": "podling",
+    }
+
+
+def portable_kubeconfig(layout: Layout, replicas: Sequence[ReplicaEntry]) -> dict[str, object]:
+    """The administrator's, in one file, with a context for each replica."""
+    files = layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN)
+    trusted, certificate, key = (base64.b64encode(file.read_bytes()).decode() for file in files)
+    user = {"client-certificate-data": certificate, "client-key-data": key}
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [
+            {
+                "name": r.name,
+                "cluster": {"server": r.api_url, "certificate-authority-data": trusted},
+            }
+            for r in replicas
+        ],
+        "users": [{"name": "podling-admin", "user": user}],
+        "contexts": [
+            {"name": r.name, "context": {"cluster": r.name, "user": "podling-admin"}}
+            for r in replicas
+        ],
+        "current-context": replicas[0].name,
     }

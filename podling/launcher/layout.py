@@ -2,6 +2,8 @@
 
 cluster.yaml                 the launcher's one truth: replicas, nodes, addresses, ports
 kubeconfig                   the administrator's, for kubectl and every other client
+machines.json                the other machines, if the cluster has several
+backups/, backups.json       backups, unless they go elsewhere, and their schedule
 images/                      pulled images, as an OCI image layout
 pki/ca.crt, pki/ca.key       the cluster's own certificate authority
 pki/NAME.crt, pki/NAME.key   one certificate for each identity
@@ -28,6 +30,8 @@ SOCKET_PATH_MAX = 107
 PROCESS_NAME_MAX = 24
 ADMIN = "admin"
 """The identity of whoever may do everything."""
+ETCD_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
+"""In `pki`, each if the etcd of `--etcd-servers` needs it."""
 OPEN_FILES = "/proc/self/fd"
 """Linux shows a process its open files and folders there."""
 
@@ -53,6 +57,18 @@ class Layout:
     @property
     def kubeconfig(self) -> Path:
         return self.root / "kubeconfig"
+
+    @property
+    def roster(self) -> Path:
+        return self.root / "machines.json"
+
+    @property
+    def backups(self) -> Path:
+        return self.root / "backups"
+
+    @property
+    def backup_schedule(self) -> Path:
+        return self.root / "backups.json"
 
     @property
     def pki(self) -> Path:

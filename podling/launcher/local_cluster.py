@@ -15,11 +15,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, BinaryIO
 
-from podling.aiokit import ids
 from podling.kube.objects import conditions, meta
-from podling.launcher import addresses, cluster_file, hollow_nodes
+from podling.launcher import addresses, cluster_file, cluster_spec, hollow_nodes, supervision
 from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import HOLLOW_NODES, STORE_SUFFIX, Cluster
+from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import (
     fork_client,
@@ -29,8 +29,9 @@ from podling.launcher.forking import (
     warm_server,
 )
 from podling.launcher.layout import Layout
+from podling.launcher.machines import membership
 from podling.launcher.private_files import UNFINISHED, try_lock
-from podling.launcher.waiting import Deadline, WaitTimeout, wait_for
+from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout, wait_for
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers, process_table
 from podling.node.runtime.shim.process_files import StateError
@@ -39,6 +40,8 @@ LISTENER_SECONDS = 3.0
 DOWN_SECONDS = 120.0
 """How long `down` waits for another command to be done."""
 PROBE_SECONDS = 10.0
+QUIET_SECONDS = 10.0
+"""After which `up` says what it is waiting for."""
 TERM_SECONDS = 10.0
 KILL_SECONDS = 60.0
 LOCK = "launcher"
@@ -56,18 +59,6 @@ class StartedProcess:
     pid: int
     log_offset: int
     """Where in its log this life begins."""
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterSpec:
-    """How a cluster is made where there is none yet."""
-
-    replicas: int = 3
-    nodes: int = 3
-    timings: str = "local"
-    max_nodes: int = 0
-    hollow_nodes: int | None = None
-    """Also changes a cluster that exists; None: as many as it has."""
 
 
 class LocalCluster:
@@ -105,8 +96,12 @@ class LocalCluster:
         holds it ended in whatever way, the whole cluster is killed and its folder removed.
         """
         deadline = Deadline(timeout)
-        with self._one_at_a_time(deadline):
+        self._defer_to_supervisor(deadline)
+        with self.one_at_a_time(deadline):
             cluster, listener = self._load_or_design(spec)
+            membership.link_shared_volumes(self.layout, cluster)
+            if cluster.machine is not None:
+                membership.check_not_removed(self.layout, cluster.machine)
             cluster = self._reconfigure(cluster, spec)
             self._start_fork_server(cluster, listener, tether, deadline)
             for text in self._fork.ensure_credentials():
@@ -114,7 +109,7 @@ class LocalCluster:
             self._wait_ready(cluster, deadline)
             if cluster.established and spec.hollow_nodes is not None:
                 hollow_nodes.delete_surplus(self.layout, cluster)
-            if self._fork_server is not None and (address := warm_server.address()):
+            if self._fork_server and not cluster.machine and (address := warm_server.address()):
                 self._fork.keep_warm(address)
             if not cluster.established:
                 cluster = dataclasses.replace(cluster, established=True)
@@ -133,33 +128,45 @@ class LocalCluster:
         """Stop every process, pods first; `purge` then forgets everything the cluster knew."""
         if not (self.layout.root / "run").exists():
             return
-        with self._one_at_a_time(Deadline(DOWN_SECONDS)):
-            running = self._running()
-            nodes = [name for name in running if name.startswith(("node-", HOLLOW_NODES))]
-            self._say("stopping the nodes and their pods")
-            self._stop(nodes)
-            self._say("stopping the replicas")
-            stores = [name for name in running if name.endswith(STORE_SUFFIX)]
-            self._stop(
-                [name for name in running if name not in (*nodes, *stores, fork_client.NAME)]
-            )
-            # One by one: what a store leads it can give up only while most others still agree.
-            for name in stores:
-                self._stop([name])
-            self._stop([fork_client.NAME])
+        with self.one_at_a_time(Deadline(DOWN_SECONDS)):
+            self.stop([supervision.NAME])
+            self._stop_in_order(self.running())
             self._sweep()
             self._reap_fork_server()
             if purge:
                 self._say(f"removing {self.layout.root}")
                 self._purge()
 
-    def _running(self) -> list[str]:
+    def restart(self, timeout: float, *, pods: bool) -> None:
+        """Start every process again, from the code and certificates that are on disk by now.
+
+        Shims, and with them the pods, only if `pods`.
+        """
+        deadline = Deadline(timeout)
+        with self.one_at_a_time(deadline):
+            names = self.load().process_names
+            self._stop_in_order([n for n in names if pods or not n.endswith(SHIM_SUFFIX)])
+        self.up(ClusterSpec(), deadline.remaining)
+
+    def _stop_in_order(self, running: Sequence[str]) -> None:
+        nodes = [name for name in running if name.startswith(("node-", HOLLOW_NODES))]
+        self._say("stopping the nodes")
+        self.stop(nodes)
+        self._say("stopping the replicas")
+        stores = [name for name in running if name.endswith(STORE_SUFFIX)]
+        self.stop([name for name in running if name not in (*nodes, *stores, fork_client.NAME)])
+        # One by one: what a store leads it can give up only while most others still agree.
+        for name in stores:
+            self.stop([name])
+        self.stop([fork_client.NAME])
+
+    def running(self) -> list[str]:
         """The cluster's processes, found without `cluster.yaml`, which may be damaged."""
         locks = (self.layout.root / "run").glob("*.lock")
         return [path.stem for path in locks if process_lock.holder(path) is not None]
 
     @contextlib.contextmanager
-    def _one_at_a_time(self, deadline: Deadline) -> Iterator[None]:
+    def one_at_a_time(self, deadline: Deadline) -> Iterator[None]:
         """Two `up` or `down` at once wait for each other."""
 
         def take() -> BinaryIO | None:
@@ -171,6 +178,15 @@ class LocalCluster:
         with deadline.wait_for(take, lambda: f"another `up` or `down` of {self.layout.root}"):
             yield
 
+    def _defer_to_supervisor(self, deadline: Deadline) -> None:
+        """If there is one, it starts the fork server: all processes then belong to its service."""
+        deadline.wait_for(
+            lambda: (
+                self.pid(supervision.NAME) in (None, os.getppid()) or self.pid(fork_client.NAME)
+            ),
+            lambda: "`podling supervise` to start the cluster; see its output, or the journal",
+        )
+
     def _load_or_design(self, spec: ClusterSpec) -> tuple[Cluster, socket.socket | None]:
         if self.layout.cluster_file.exists():
             return self.load(), None
@@ -180,17 +196,14 @@ class LocalCluster:
                 f"cluster's data, which no other can use: {cluster_file.REMEDY}"
             )
         self._say(f"making a cluster in {self.layout.root}")
-        cluster, listener = addresses.design(
-            spec.replicas, spec.nodes, spec.timings, self._rng, ids.random_u64
-        )
-        cluster = dataclasses.replace(cluster, max_nodes=spec.max_nodes)
-        cluster_file.save(cluster, self.layout.cluster_file)
+        cluster, listener = cluster_spec.design(spec, self._rng)
+        cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 
     def _reconfigure(self, cluster: Cluster, spec: ClusterSpec) -> Cluster:
         """Apply what `spec` changes, and stop the processes that have to read it again."""
         if spec.hollow_nodes is not None and spec.hollow_nodes != cluster.hollow_nodes:
-            self._stop([HOLLOW_NODES])
+            self.stop([HOLLOW_NODES])
             cluster = dataclasses.replace(cluster, hollow_nodes=spec.hollow_nodes)
             cluster_file.save(cluster, self.layout.cluster_file)
         return cluster
@@ -245,8 +258,8 @@ class LocalCluster:
 
     def _inherit_listener(self, cluster: Cluster) -> socket.socket | None:
         """The API listener from a replica that still runs, where the fork server was killed."""
-        for replica in cluster.replicas:
-            holder = process_lock.holder(self.layout.lock(replica.name))
+        for name in cluster.api_processes:
+            holder = process_lock.holder(self.layout.lock(name))
             if holder is not None and holder.listener is not None:
                 return inheritance.take_socket(holder.pid, holder.listener)
         return None
@@ -263,11 +276,14 @@ class LocalCluster:
         self._check_alive(started)
 
     def _wait_ready(self, cluster: Cluster, deadline: Deadline) -> None:
-        waiting_for = ""
+        waiting_for, quiet = "", Deadline(QUIET_SECONDS)
         started: dict[str, StartedProcess] = {}
 
         def ready() -> bool:
-            nonlocal waiting_for
+            nonlocal waiting_for, quiet
+            if not quiet.remaining:
+                self._say(f"still waiting: {waiting_for}")
+                quiet = Deadline(QUIET_SECONDS)
             # Looked at again each time: what was just killed may still have been there before.
             self._start_missing(cluster, started)
             self._check_not_paused(cluster)
@@ -275,6 +291,8 @@ class LocalCluster:
                 waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
                 return False
             try:
+                if cluster.machine is not None:
+                    membership.check_served(ask, cluster)
                 for replica in cluster.replicas:
                     ask.get(replica.address, replica.api_port, "/readyz")
                 nodes = ask.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
@@ -295,7 +313,8 @@ class LocalCluster:
         logs = self.layout.log("*")
         try:
             with ApiProbe.of(self.layout).asking(PROBE_SECONDS) as ask:
-                deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}")
+                interval = 0.2 if cluster.machine else POLL_SECONDS
+                deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
         except WaitTimeout as error:
             raise ClusterError(str(error)) from None
 
@@ -304,7 +323,7 @@ class LocalCluster:
         for name in deleted:
             if name not in started:
                 self._say(f"{name} was deleted from the cluster: its agent registers it again")
-                self._stop([name])
+                self.stop([name])
 
     def _check_alive(self, started: Mapping[str, StartedProcess]) -> None:
         for name, process in started.items():
@@ -322,7 +341,7 @@ class LocalCluster:
                 f"podling chaos resume {cluster_file.member_of(paused[0])}"
             )
 
-    def _stop(self, names: Sequence[str]) -> None:
+    def stop(self, names: Sequence[str]) -> None:
         """SIGTERM, then SIGKILL for whoever is still there."""
         for number, patience in (
             (signal.SIGTERM, TERM_SECONDS),
@@ -357,7 +376,8 @@ class LocalCluster:
         root = self.layout.root
         for name in ("data", "images", "logs", "pki"):
             node_mounts.remove_tree(root / name)
-        files = (self.layout.kubeconfig, self.layout.images, self.layout.cluster_file)
+        files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
+        files += [self.layout.backup_schedule, self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):
             file.unlink(missing_ok=True)
         # Last and in one step, because the lock is there, and another `up` may be waiting for it.

@@ -22,11 +22,17 @@ LOCK_SECONDS = 60.0
 
 def write_private(path: Path, text: str | bytes, *, durable: bool = False) -> None:
     """Write a whole file in one step, mode 0600; `durable`: it is on disk when this returns."""
-    data = text.encode() if isinstance(text, str) else text
+    with replacing(path, durable=durable) as file:
+        file.write(text.encode() if isinstance(text, str) else text)
+
+
+@contextlib.contextmanager
+def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
+    """As `write_private`, for content that is written in pieces."""
     descriptor, beside = tempfile.mkstemp(UNFINISHED, f".{path.name}.", path.parent)
     try:
         with open(descriptor, "wb") as file:
-            file.write(data)
+            yield file
             if durable:
                 file.flush()
                 os.fsync(descriptor)

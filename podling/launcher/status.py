@@ -74,9 +74,9 @@ def observe(layout: Layout) -> ClusterStatus:
     probe = ApiProbe.of(layout)
     with ThreadPoolExecutor(len(cluster.replicas) + 1) as pool:
         asked = [pool.submit(_replica, layout, probe, replica) for replica in cluster.replicas]
-        readiness = pool.submit(_readiness, cluster, probe).result()
+        ready = readiness(cluster, probe, ASK_SECONDS)
         replicas = tuple(future.result() for future in asked)
-    nodes = tuple(_node(layout, node, readiness) for node in cluster.nodes)
+    nodes = tuple(_node(layout, node, ready) for node in cluster.nodes)
     hollow = hollow_nodes.observe(layout, cluster)
     return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow)
 
@@ -91,20 +91,20 @@ def _replica(layout: Layout, probe: ApiProbe, replica: ReplicaEntry) -> ReplicaS
     if pids[0] is None:
         return ReplicaState(replica.name, "down", None, None, None, *pids)
     try:
-        told = probe.get_json(replica.address, replica.api_port, STATE_PATH, ASK_SECONDS)
+        answer = probe.get_json(replica.address, replica.api_port, STATE_PATH, ASK_SECONDS)
     except ProbeError:
         return ReplicaState(replica.name, "silent", None, None, None, *pids)
-    state = told["replica"]
+    state = answer.get("replica")
+    if state is None:
+        return ReplicaState(replica.name, "on etcd", None, None, None, *pids)
     numbers = (state["term"], state["commit_index"], state["applied_index"])
     return ReplicaState(replica.name, state["role"], *numbers, *pids)
 
 
-def _readiness(cluster: Cluster, probe: ApiProbe) -> dict[str, str]:
+def readiness(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, str]:
     """Each node's Ready condition; empty where no API server answers."""
     try:
-        nodes = probe.get_json(
-            cluster.api_address, cluster.api_port, hollow_nodes.REAL, ASK_SECONDS
-        )
+        nodes = probe.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL, timeout)
     except ProbeError:
         return {}
     return {meta.name(node): conditions.status_of(node, "Ready") for node in nodes["items"]}

@@ -1,10 +1,10 @@
 """The time constants of a cluster, as profiles.
 
-`local` is for a cluster on one machine, where a second is long; `upstream` has the defaults of
-kube-controller-manager, kube-scheduler, kubelet and etcd.
+`local` is for a cluster on one machine, where a second is long; `machines` for a few on one
+network; `upstream` has the defaults of kube-controller-manager, kube-scheduler, kubelet and etcd.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,3 +76,11 @@ PROFILES = {
         settle_time=1.0,
     ),
 }
+PROFILES["machines"] = replace(
+    PROFILES["local"],
+    # A machine that restarts its processes for an upgrade stays Ready, and keeps its pods.
+    node_lease_renew_interval=3.0,
+    node_monitor_grace_period=15.0,
+    default_toleration=30.0,
+    autoscaler_sync_period=15.0,
+)

@@ -1,10 +1,12 @@
 """TLS towards the cluster's API servers, as one of its identities."""
 
 import ssl
+from dataclasses import replace
 
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
-from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_file import Cluster, ReplicaEntry
 from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
 
 
 def client_context(layout: Layout, identity: str) -> ssl.SSLContext:
@@ -21,11 +23,19 @@ def replicas_transport(
     first: int = 0,
     config: HttpTransportConfig | None = None,
 ) -> HttpTransport:
-    """To whichever replica answers, each at its own address.
+    """To whichever replica answers, each at its own address."""
+    endpoints = [each.api_url for each in api_servers(layout, cluster, first)]
+    return HttpTransport(endpoints, client_context(layout, identity), config)
+
+
+def api_servers(layout: Layout, cluster: Cluster, first: int) -> list[ReplicaEntry]:
+    """In the order in which to try them.
 
     Numbered clients (`first`) begin at different replicas, so that each has its share of them.
+    Among several machines all begin at the forwarder, which also knows replicas that join later.
     """
-    endpoints = [f"https://{r.address}:{r.api_port}" for r in cluster.replicas]
-    start = first % len(endpoints)
-    rotated = [*endpoints[start:], *endpoints[:start]]
-    return HttpTransport(rotated, client_context(layout, identity), config)
+    replicas = roster.all_replicas(layout, cluster)
+    if cluster.machine is not None:
+        return [replace(replicas[0], address=cluster.api_address), *replicas]
+    start = first % len(replicas)
+    return [*replicas[start:], *replicas[:start]]

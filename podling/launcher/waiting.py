@@ -27,12 +27,17 @@ class Deadline:
         """Seconds; 0 when it has passed."""
         return max(0.0, self._end - time.monotonic())
 
-    def wait_for(self, condition: Callable[[], Found | None], what: Callable[[], str]) -> Found:
+    def wait_for(
+        self,
+        condition: Callable[[], Found | None],
+        what: Callable[[], str],
+        interval: float = POLL_SECONDS,
+    ) -> Found:
         """The first true value of `condition()`; raises WaitTimeout, which names `what`."""
         while not (found := condition()):
             if not self.remaining:
                 raise WaitTimeout(f"timed out after {self._seconds:.0f} s waiting for {what()}")
-            time.sleep(POLL_SECONDS)
+            time.sleep(interval)
         return found
 
 

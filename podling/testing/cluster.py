@@ -11,8 +11,9 @@ from pathlib import Path
 
 from podling.kube.client.client import Client
 from podling.launcher.chaos import Chaos
+from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.layout import ADMIN
-from podling.launcher.local_cluster import ClusterSpec, LocalCluster
+from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.tls import replicas_transport
 
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"

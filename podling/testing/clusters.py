@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
+from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
-from podling.launcher.local_cluster import ClusterSpec, LocalCluster
+from podling.launcher.local_cluster import LocalCluster
 from podling.testing.cluster import TestCluster
 
 

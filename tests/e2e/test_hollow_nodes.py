@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.launcher.local_cluster import ClusterSpec
+from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.status import observe
 from podling.testing.cluster import TestCluster
 

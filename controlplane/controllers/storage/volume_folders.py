@@ -16,7 +16,7 @@ class VolumeFolders:
         self._root = root
         self._thread = ThreadPoolExecutor(1, "volume-folders")
 
-    def make(self, csi: Object) -> None:
+    async def make(self, csi: Object) -> None:
         """Make an empty one; what is in it stays. Raises OSError or ValueError."""
         folder = self._root / own_volumes.folder(csi)
         folder.mkdir(mode=0o755, parents=True, exist_ok=True)

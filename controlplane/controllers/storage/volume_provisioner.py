@@ -131,7 +131,7 @@ class VolumeProvisioner(Controller):
 
     async def _provision(self, claim: Object, volume: Object) -> Result:
         try:
-            self._folders.make(volume["spec"]["csi"])
+            await self._folders.make(volume["spec"]["csi"])
         except OSError as error:
             self._failed(claim, str(error))
             return RequeueAfter(RETRY)

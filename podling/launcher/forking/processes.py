@@ -24,7 +24,7 @@ from setproctitle import setproctitle
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.launcher import cluster_file, credentials
-from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.launcher.forking import fork_server, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
@@ -80,8 +80,9 @@ class Processes:
         """Run it to its end; returns the exit code. Raises LauncherError."""
         program = self.load(name)
         gc.set_threshold(*COLLECT_AFTER)
-        listener = None if self._listener is None else self._listener.fileno()
-        return program.run(self._layout, self._cluster(), name, listener)
+        cluster = self._cluster()
+        listener = self._listener if name in cluster.api_processes else None
+        return program.run(self._layout, cluster, name, listener.fileno() if listener else None)
 
     def ended(self, name: str) -> None:
         """In the fork server: a shim that died must not leave its pods behind."""
@@ -106,6 +107,8 @@ def _program(cluster: Cluster, name: str) -> str:
         return "store_process"
     if name.endswith(SHIM_SUFFIX):
         return "shim_process"
+    if name == AGENT:
+        return "agent_process"
     if name == HOLLOW_NODES:
         return "hollow_process"
     if any(replica.name == name for replica in cluster.replicas):
@@ -151,7 +154,7 @@ def serve(root: Path, descriptors: Descriptors) -> int:
         layout,
         listener,
         Processes(layout, listener),
-        api_servers={replica.name for replica in cluster_file.load(layout.cluster_file).replicas},
+        api_servers=cluster_file.load(layout.cluster_file).api_processes,
         tether=descriptors.tether,
     )
     if server.serve():

@@ -1,12 +1,12 @@
 """What a replica tells of itself and of the cluster, in the words of each that asks."""
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from podling.controlplane.apiserver.cluster_grpc.server import ClusterReport, ReplicaReport
 from podling.controlplane.replica.status import ReplicaStatus
 from podling.controlplane.store.store import StoreStatus
-from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_file import ReplicaEntry
 
 
 def state(status: StoreStatus) -> Mapping[str, object]:
@@ -22,11 +22,11 @@ def state(status: StoreStatus) -> Mapping[str, object]:
     return {"replica": replica, "store": store}
 
 
-def cluster_report(cluster: Cluster, status: ReplicaStatus) -> ClusterReport:
+def cluster_report(entries: Sequence[ReplicaEntry], status: ReplicaStatus) -> ClusterReport:
     """For `podling.cluster.v1`: of the others it is known only who leads."""
-    leaders = [r.name for r in cluster.replicas if r.member_id == status.leader_id]
+    leaders = [r.name for r in entries if r.member_id == status.leader_id]
     replicas = []
-    for entry in cluster.replicas:
+    for entry in entries:
         address = f"{entry.address}:{entry.peer_port}"
         if entry.member_id == status.member_id:
             role = status.role.replace("pre-", "")

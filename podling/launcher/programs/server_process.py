@@ -33,6 +33,8 @@ from podling.controlplane.apiserver.rest.kubelet_logs import KubeletClientFiles
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
+from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
+from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.strategies import StrategyConfig
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
 from podling.controlplane.controllers.context import ControllerContext
@@ -49,9 +51,12 @@ from podling.kube.encoding.protobuf_encoder import has_message
 from podling.launcher import credentials
 from podling.launcher.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
+from podling.launcher.layout import ETCD_FILES, Layout
+from podling.launcher.machines import roster
+from podling.launcher.machines.agent.remote_volumes import RemoteVolumes
 from podling.launcher.programs import cluster_report
 from podling.launcher.storage_socket.storage_client import StorageClient
+from podling.launcher.store import member_urls
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES
 
@@ -75,7 +80,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     entry = cluster.replica(name)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
-    store = StorageClient(str(layout.socket(store_of(name))), ids.system_rng(), stop.fail)
+    store = _storage(layout, cluster, name, stop)
     server = _api_server(layout, cluster, entry, listener, store, metrics, stop)
     programs = _grpc_server(layout, cluster, entry, server, store)
     managers = Managers(layout, cluster, name, server, stop)
@@ -90,12 +95,34 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     return await components.run(parts, stop)
 
 
+def _storage(
+    layout: Layout, cluster: Cluster, name: str, stop: Stop
+) -> StorageClient | EtcdStorage:
+    if not cluster.etcd_servers:
+        return StorageClient(str(layout.socket(store_of(name))), ids.system_rng(), stop.fail)
+    addresses = [url.address for url in member_urls.parse("etcd_servers", cluster.etcd_servers)]
+    files = (layout.pki / each for each in ETCD_FILES)
+    authority, certificate, key = (file.read_bytes() if file.exists() else None for file in files)
+    secure = "https:" in cluster.etcd_servers
+    return EtcdStorage(EtcdConfig(addresses, secure, authority, certificate, key))
+
+
+def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
+    if isinstance(store, EtcdStorage):
+        return StoreReports()
+
+    async def state() -> Mapping[str, object]:
+        return cluster_report.state(await store.status())
+
+    return StoreReports(state, store.metrics)
+
+
 def _api_server(
     layout: Layout,
     cluster: Cluster,
     entry: ReplicaEntry,
     listener: int | None,
-    store: StorageClient,
+    store: StorageClient | EtcdStorage,
     metrics: CollectorRegistry,
     stop: Stop,
 ) -> ApiServer:
@@ -132,26 +159,29 @@ def _api_server(
             str(layout.certificate("ca")),
         ),
     )
-
-    async def state() -> Mapping[str, object]:
-        return cluster_report.state(await store.status())
-
-    surroundings = ApiServerDependencies(
+    dependencies = ApiServerDependencies(
         system_wall_clock,
         ids.random_uuid,
         ids.system_rng(),
         metrics,
         stop.fail,
-        StoreReports(state, store.metrics),
+        _store_reports(store),
     )
-    return ApiServer(config, store, surroundings)
+    return ApiServer(config, store, dependencies)
 
 
 def _grpc_server(
-    layout: Layout, cluster: Cluster, entry: ReplicaEntry, server: ApiServer, store: StorageClient
+    layout: Layout,
+    cluster: Cluster,
+    entry: ReplicaEntry,
+    server: ApiServer,
+    store: StorageClient | EtcdStorage,
 ) -> GrpcServer:
     async def report() -> ClusterReport:
-        return cluster_report.cluster_report(cluster, (await store.status()).replica)
+        if isinstance(store, EtcdStorage):
+            return ClusterReport(entry.name, "", ())
+        replicas = roster.all_replicas(layout, cluster)
+        return cluster_report.cluster_report(replicas, (await store.status()).replica)
 
     config = GrpcServerConfig(
         address=f"{entry.address}:{entry.grpc_port}",
@@ -177,6 +207,7 @@ class Managers:
     ) -> None:
         self._timings = PROFILES[cluster.timings]
         self._layout = layout
+        self._local = {replica.name for replica in cluster.replicas}
         self._identity = identity
         self._server = server
         self._rng = ids.system_rng()
@@ -217,7 +248,7 @@ class Managers:
             autoscaler=AutoscalerConfig(sync_period=self._timings.autoscaler_sync_period),
             root_ca=layout.certificate("ca").read_text(),
             signing_key=layout.key("ca").read_bytes(),
-            api_server=cluster.api_url,
+            api_server=cluster.replicas[0].api_url if cluster.machine else cluster.api_url,
             service_account_key=layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
             volume_directory=layout.volumes,
         )
@@ -228,6 +259,9 @@ class Managers:
             system_wall_clock,
             self._rng,
         )
+        if cluster.machine is not None:
+            folders = RemoteVolumes(layout, shared=bool(cluster.shared_volumes))
+            return ControllerManager(config, context, folders=folders)
         return ControllerManager(config, context, ThisMachine(layout, system_wall_clock))
 
     def _node_autoscaler(self, cluster: Cluster) -> NodeAutoscalerConfig | None:
@@ -262,7 +296,8 @@ class Managers:
         )
 
     def _has_ended(self, replica: str) -> bool:
-        return process_lock.holder(self._layout.lock(replica)) is None
+        """Known only of the replicas of this machine."""
+        return replica in self._local and process_lock.holder(self._layout.lock(replica)) is None
 
     async def _schedule(self) -> None:
         scheduler = Scheduler(

@@ -25,6 +25,7 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher import credentials
 from podling.launcher.cluster_file import Cluster
 from podling.launcher.layout import Layout
+from podling.launcher.tls import api_servers
 
 STATUS_METADATA = "podling-status-bin"
 """Has the Kubernetes Status of a call that failed (`cluster.proto`)."""
@@ -51,9 +52,8 @@ def replicas_channel(
     layout: Layout, cluster: Cluster, identity: str, first: int = 0
 ) -> grpc.aio.Channel:
     """To the first replica that answers, beginning as `tls.replicas_transport` does."""
-    addresses = [f"{each.address}:{each.grpc_port}" for each in cluster.replicas]
-    start = first % len(addresses)
-    target = "ipv4:" + ",".join([*addresses[start:], *addresses[:start]])
+    servers = api_servers(layout, cluster, first)
+    target = "ipv4:" + ",".join(f"{each.address}:{each.grpc_port}" for each in servers)
     files = layout.certificate("ca"), layout.key(identity), layout.certificate(identity)
     tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
     return grpc.aio.secure_channel(target, tls, CHANNEL_OPTIONS)

@@ -9,6 +9,7 @@ from pathlib import Path
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 
 from podling.aiokit import components, ids, scheduling
+from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Stop
 from podling.aiokit.loop_lag import LoopLag
@@ -18,17 +19,23 @@ from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.replica.transport import TransportError
+from podling.controlplane.store.etcd.grpc_listener import ListenerConfig
+from podling.controlplane.store.etcd.publication import Publication
 from podling.controlplane.store.metrics import StoreMetrics
 from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
+from podling.launcher.backups.schedule import ScheduledBackups
+from podling.launcher.certificates import Authority, Subject
 from podling.launcher.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
 from podling.launcher.programs.embedded_storage import EmbeddedStorage
 from podling.launcher.storage_socket.storage_server import Service, StorageServer
 from podling.launcher.timings import PROFILES
 
+PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
 """Of what every process has: the API server hands out the store's metrics with its own."""
 
@@ -68,6 +75,10 @@ async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int
         StorageServer(layout.socket(store_of(replica.name)), service),
         ScheduledCollector(registry, namespace=METRICS_NAMESPACE),
     ]
+    if cluster.machine is not None:
+        parts.append(Publication(store.members, replica.name, (), stop.fail))
+    if replica == cluster.replicas[0]:
+        parts.append(ScheduledBackups(layout, system_wall_clock))
     return await components.run(parts, stop, (DataDirectoryError, ReplicaError, TransportError))
 
 
@@ -80,21 +91,24 @@ def _store(
         member_id=entry.member_id,
         cluster_id=cluster.cluster_id,
         members={
-            replica.member_id: Member(
-                replica.name, (f"https://{replica.address}:{replica.peer_port}",)
-            )
-            for replica in cluster.replicas
+            replica.member_id: Member(replica.name, (replica.peer_url,))
+            for replica in (*roster.all_replicas(layout, cluster), entry)
+            if replica.member_id
         },
+        join=cluster.machine is not None and cluster.machine.joined,
         data_dir=layout.data(entry.name),
         heartbeat_interval=timings.heartbeat_interval,
         election_timeout=timings.election_timeout,
     )
     rng = ids.system_rng()
     metrics = StoreMetrics(registry)
+    identity = cluster.cluster_id, entry.member_id
+    peers = GrpcTransportConfig(*identity, config.members, _peer_tls(layout, cluster, entry))
+    listener = ListenerConfig(f"unix:{layout.socket(entry.etcd_socket)}", *identity)
     server = StoreServer(
-        StoreServerConfig(config),
+        StoreServerConfig(config, listener=listener),
         disk=OsDisk(metrics.synced),
-        transport=GrpcTransport(_peers(layout, config), rng),
+        transport=GrpcTransport(peers, rng),
         rng=rng,
         new_id=ids.random_u64,
         fatal=stop.fail,
@@ -103,8 +117,17 @@ def _store(
     return server
 
 
-def _peers(layout: Layout, config: ReplicaConfig) -> GrpcTransportConfig:
-    tls = PeerTls.from_files(
-        layout.certificate("ca"), layout.certificate(config.name), layout.key(config.name)
+def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:
+    if cluster.machine is None:
+        name = entry.name
+        return PeerTls.from_files(
+            layout.certificate("ca"), layout.certificate(name), layout.key(name)
+        )
+    # Members come and go, so they cannot be known by name. They have an authority of their own,
+    # as kubeadm's etcd has, which only replicas can derive; backdated, for a clock that is off.
+    authority = Authority.of_secret(
+        "podling-peers", layout.key("ca").read_bytes(), lambda: system_wall_clock() - PEER_BACKDATE
     )
-    return GrpcTransportConfig(config.cluster_id, config.member_id, config.members, tls)
+    return PeerTls(
+        authority.pem, *authority.sign(Subject(entry.name, (), [entry.address])), by_host=True
+    )

@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from podling.launcher import addresses
+from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.layout import Layout
-from podling.launcher.local_cluster import ClusterSpec, LocalCluster
+from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.private_files import locked
 from podling.launcher.waiting import Deadline, WaitTimeout
 

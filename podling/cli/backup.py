@@ -1,0 +1,79 @@
+"""`podling backup`, and what `podling up --restore` does before it starts a cluster."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from podling.aiokit.clock import system_wall_clock
+from podling.cli.cluster import local_cluster, say
+from podling.cli.options import directory, duration
+from podling.launcher import cluster_file
+from podling.launcher.backups import archive, schedule
+from podling.launcher.backups.schedule import Schedule
+from podling.launcher.cluster_spec import ClusterSpec
+from podling.launcher.layout import Layout
+from podling.launcher.private_files import locked
+from podling.launcher.waiting import Deadline
+
+
+@click.command()
+@directory
+@click.argument("path", required=False, type=click.Path(path_type=Path))
+@click.option(
+    "--every", type=duration, help="Now and from now on, into the folder PATH; 0: no more."
+)
+@click.option(
+    "--keep", type=click.IntRange(1), default=14, show_default=True, help="Of the scheduled ones."
+)
+@click.option("--scheduled", is_flag=True, hidden=True)
+@click.pass_obj
+def backup(
+    layout: Layout, path: Path | None, every: float | None, keep: int, scheduled: bool
+) -> None:
+    """Save the cluster's objects and keys to the file or folder PATH; not what is in volumes.
+
+    Without PATH, to `backups` in the cluster's folder. `podling up --restore FILE` reads it.
+    """
+    cluster = cluster_file.load(layout.cluster_file)
+    if path is None:
+        path = layout.backups
+        path.mkdir(mode=0o700, exist_ok=True)
+    with locked(layout.busy("backup")):
+        if scheduled:
+            if planned := schedule.load(layout):
+                _follow(layout, planned)
+        elif every is None:
+            name = schedule.file_name("podling", system_wall_clock())
+            _save(layout, path / name if path.is_dir() else path)
+        elif every:
+            prefix = (
+                f"{cluster.machine.name if cluster.machine else 'podling'}-{cluster.cluster_id:x}"
+            )
+            path.mkdir(mode=0o700, parents=True, exist_ok=True)
+            _follow(layout, Schedule(every, keep, str(path.absolute()), prefix))
+        else:
+            layout.backup_schedule.unlink(missing_ok=True)
+            click.echo("no more backups are scheduled")
+
+
+def _follow(layout: Layout, planned: Schedule) -> None:
+    """Old backups go only when the new one is on disk."""
+    now = system_wall_clock()
+    _save(layout, planned.next_file(now))
+    planned.prune()
+    schedule.save(layout, replace(planned, last=now))
+
+
+def _save(layout: Layout, path: Path) -> None:
+    archive.save(layout, path)
+    click.echo(f"saved {path}")
+
+
+@click.command()
+@click.pass_obj
+def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
+    """A command of its own, so that `up` imports the store only when it has a backup to read."""
+    say(f"restoring {path}")
+    with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS)):
+        archive.restore(layout, path, spec)

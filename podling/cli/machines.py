@@ -1,0 +1,106 @@
+"""`podling join`, `token`, `machine` and `kubeconfig`: a cluster over several machines."""
+
+import click
+import yaml
+
+from podling.aiokit.clock import system_wall_clock
+from podling.cli.cluster import announce, local_cluster, say
+from podling.cli.options import directory, duration
+from podling.cli.status import aligned
+from podling.kube.objects import timestamps
+from podling.launcher import cluster_file, credentials
+from podling.launcher.cluster_spec import ClusterSpec
+from podling.launcher.layout import Layout
+from podling.launcher.machines import joining, membership, roster
+from podling.launcher.machines.administration import Administration, check_administers
+from podling.launcher.machines.tokens import Token
+from podling.launcher.waiting import Deadline
+
+
+@click.command()
+@directory
+@click.argument("address")
+@click.option("--token", required=True, envvar="PODLING_TOKEN", help="Also $PODLING_TOKEN.")
+@click.option("--role", type=click.Choice(roster.ROLES), default="both", show_default=True)
+@click.option("--name", default=membership.default_name, help="Of this machine; else its hostname.")
+@click.option("--advertise", default="", help="This machine's address; else by its routes.")
+@click.option("--timeout", default=300.0, show_default=True, help="Seconds until all is Ready.")
+@click.pass_obj
+def join(layout: Layout, /, address: str, token: str, timeout: float, **machine: str) -> None:
+    """Add this machine to the cluster that has a replica at ADDRESS."""
+    launcher, deadline = local_cluster(layout), Deadline(timeout)
+    spec = joining.JoinSpec(address, Token.parse(token), **machine)
+    with launcher.one_at_a_time(deadline):
+        joining.join(layout, spec, system_wall_clock, deadline, say)
+    announce(layout, launcher.up(ClusterSpec(), deadline.remaining))
+    if len(roster.load(layout).replicas) == 2:
+        say("with two replicas the loss of either stops the API: join a third")
+
+
+@click.group()
+def token() -> None:
+    """Tokens with which machines join."""
+
+
+@token.command()
+@directory
+@click.option("--ttl", type=duration, default="1h", show_default=True)
+@click.option("--uses", type=click.IntRange(1), default=1, help="How many machines it admits.")
+@click.option("--nodes-only", is_flag=True, help="No replicas, which get the cluster's keys.")
+@click.pass_obj
+def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
+    """Print a `podling join` command with a new token."""
+    administration = Administration(layout, system_wall_clock)
+    click.echo(administration.join_command(uses, ttl, nodes_only=nodes_only))
+
+
+@token.command("list")
+@directory
+@click.pass_obj
+def list_tokens(layout: Layout) -> None:
+    """Show the tokens; their secrets are not kept."""
+    rows = [("ID", "EXPIRES", "ADMITS", "USES LEFT", "USED BY")]
+    for grant in Administration(layout, system_wall_clock).tokens():
+        expired = grant.expiration <= system_wall_clock()
+        expires = "expired" if expired else timestamps.format_time(grant.expiration)
+        admits = "nodes" if grant.nodes_only else "replicas,nodes"
+        names = ",".join(use.partition("/")[0] for use in grant.used_by) or "-"
+        rows.append((grant.id, expires, admits, str(grant.uses - len(grant.used_by)), names))
+    click.echo("\n".join(aligned(rows)))
+
+
+@token.command()
+@directory
+@click.argument("token_id", metavar="ID")
+@click.pass_obj
+def revoke(layout: Layout, token_id: str) -> None:
+    """Revoke a token; machines that joined with it stay."""
+    token_id = token_id.partition(".")[0]
+    Administration(layout, system_wall_clock).revoke(token_id)
+    click.echo(f"revoked {token_id}")
+
+
+@click.group()
+def machine() -> None:
+    """The machines of a cluster; `podling status` lists them."""
+
+
+@machine.command()
+@directory
+@click.argument("name")
+@click.pass_obj
+def remove(layout: Layout, name: str) -> None:
+    """Remove a machine for good, with its replica and its Node. Drain one that still runs first."""
+    Administration(layout, system_wall_clock).remove(name)
+    click.echo(f"removed {name}")
+
+
+@click.command()
+@directory
+@click.pass_obj
+def kubeconfig(layout: Layout) -> None:
+    """Print an administrator's kubeconfig for use elsewhere, with a context for each replica."""
+    cluster = cluster_file.load(layout.cluster_file)
+    check_administers(layout, cluster)
+    content = credentials.portable_kubeconfig(layout, roster.all_replicas(layout, cluster))
+    click.echo(yaml.safe_dump(content), nl=False)

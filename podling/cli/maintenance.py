@@ -1,0 +1,113 @@
+"""`podling install`, `supervise` and `upgrade`: a machine over reboots and releases."""
+
+import os
+import shlex
+import subprocess
+from pathlib import Path
+
+import click
+
+from podling import __version__
+from podling.cli.cluster import local_cluster, say
+from podling.cli.options import directory
+from podling.launcher import cluster_file, supervision
+from podling.launcher.cluster_spec import ClusterSpec
+from podling.launcher.forking.process_lock import AlreadyRunning
+from podling.launcher.layout import Layout
+from podling.launcher.machines import diagnosis, membership, upgrades
+from podling.launcher.waiting import Deadline
+from podling.node.runtime.shim import protocol
+
+SYSTEMD_RUNS = Path("/run/systemd/system")
+"""sd_booted(3)."""
+TIMEOUT = 300.0
+
+
+@click.command()
+@directory
+@click.option("--unit", default="podling", show_default=True, help="The name of the service.")
+@click.pass_obj
+def install(layout: Layout, unit: str) -> None:
+    """Have systemd start this machine's part of the cluster at boot, and restart what ends.
+
+    Root gets a system service, every other user a service of their own. What runs is restarted
+    once, pods too, so that it belongs to the service and no longer to your login.
+    """
+    cluster_file.load(layout.cluster_file)
+    user = os.geteuid() != 0
+    path = supervision.unit_directory(user=user) / f"{unit}.service"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(supervision.unit(layout, user=user))
+    click.echo(f"wrote {path}")
+    if not SYSTEMD_RUNS.is_dir():
+        command = shlex.join(supervision.command(layout, "supervise"))
+        say(f"warning: systemd does not run here; have this started at boot instead: {command}")
+        return
+    systemctl = ["systemctl", *(["--user"] if user else [])]
+    if user:
+        _run("loginctl", "enable-linger")
+    _run(*systemctl, "daemon-reload")
+    _run(*systemctl, "enable", path.name)
+    launcher = local_cluster(layout)
+    launcher.down(purge=False)
+    _run(*systemctl, "restart", path.name)
+    Deadline(TIMEOUT).wait_for(
+        lambda: launcher.pid(supervision.NAME), lambda: f"{path.name} to run"
+    )
+    launcher.up(ClusterSpec(), TIMEOUT)
+    click.echo(f"{path.name} runs, and starts at boot")
+
+
+def _run(*command: str) -> None:
+    say(shlex.join(command))
+    if subprocess.call(command):
+        raise click.ClickException(f"{command[0]} failed; repeat `podling install` once it works")
+
+
+@click.command()
+@directory
+@click.pass_obj
+def supervise(layout: Layout) -> None:
+    """Stay in the foreground and start whatever ends, until `podling down`."""
+    cluster_file.load(layout.cluster_file)
+    layout.create()
+    try:
+        supervision.supervise(layout)
+    except AlreadyRunning as error:
+        raise click.ClickException(str(error)) from None
+
+
+@click.command()
+@directory
+@click.option("--plan", is_flag=True, help="Only show the order, and what each step would break.")
+@click.option("--force", is_flag=True, help="Restart whatever the plan has against it.")
+@click.pass_obj
+def upgrade(layout: Layout, plan: bool, force: bool) -> None:
+    """Restart this machine with the version of Podling that is installed now; its pods go on."""
+    launcher = local_cluster(layout)
+    cluster = launcher.load()
+    me = membership.entry(cluster)
+    release = upgrades.Release(__version__, protocol.VERSION)
+    states = diagnosis.observe(layout, cluster)
+    if plan:
+        _show(upgrades.plan(states, release))
+        return
+    membership.check_not_removed(layout, me)
+    step = upgrades.step(next(s for s in states if s.machine.uid == me.uid), states, release)
+    if step.obstacles and not force:
+        raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
+    say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas go on'}")
+    launcher.restart(TIMEOUT, pods=step.restarts_pods)
+    click.echo(f"{me.name} runs {__version__}")
+
+
+def _show(steps: list[upgrades.Step]) -> None:
+    if not steps:
+        click.echo(f"every machine runs {__version__}, the version that is installed here")
+        return
+    click.echo(f"On each machine in this order, install {__version__} and run: podling upgrade")
+    for number, step in enumerate(steps, 1):
+        report = step.state.report
+        click.echo(f"{number}. {step.state.machine.name} (now {report.version if report else '?'})")
+        for line in (*step.effects, *(f"not yet: {each}" for each in step.obstacles)):
+            click.echo(f"   {line}")

@@ -1,0 +1,1 @@
+"""Backups of a whole cluster: the `archive` and how it is restored, and their `schedule`."""

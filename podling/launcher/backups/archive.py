@@ -1,0 +1,149 @@
+"""A backup is one tar.gz, which holds all secrets of the cluster:
+
+    snapshot       the store at one revision, as `etcdctl snapshot save` writes it
+    cluster.yaml   settings and address ranges, which the stored objects refer to
+    images.yaml    names that are mapped to commands, if there are any
+    pki/           the certificate authority, and the key of service accounts' tokens
+
+What is in volumes is not part of it, nor are pulled images.
+"""
+
+import contextlib
+import dataclasses
+import gzip
+import os
+import shutil
+import tarfile
+import tempfile
+import zlib
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import quote
+
+from podling.aiokit import ids
+from podling.controlplane.store.offline import restore as store_restore
+from podling.controlplane.store.offline.errors import OfflineError
+from podling.controlplane.wal.disk import OsDisk
+from podling.launcher import cluster_file, cluster_spec
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_spec import ClusterSpec
+from podling.launcher.errors import LauncherError
+from podling.launcher.layout import Layout
+from podling.launcher.machines.administration import check_administers
+from podling.launcher.private_files import replacing, write_private
+from podling.launcher.store import snapshot_download
+
+SNAPSHOT = "snapshot"
+SETTINGS = "cluster.yaml"
+KEYS = ("pki/ca.crt", "pki/ca.key", "pki/sa.key")
+OPTIONAL = ("images.yaml",)
+SNAPSHOT_SECONDS = 20.0
+REVISION_BUMP = 1_000_000_000
+"""So that no client has seen a later resourceVersion (etcd, "Disaster recovery")."""
+
+
+class BackupError(LauncherError):
+    """The text says what to do."""
+
+
+def save(layout: Layout, path: Path) -> None:
+    """Write a backup of a running cluster, whole or not at all. Raises LauncherError."""
+    cluster = cluster_file.load(layout.cluster_file)
+    check_administers(layout, cluster)
+    if cluster.etcd_servers:
+        raise BackupError(f"the cluster is in an etcd: back up that, and {layout.pki}")
+    with _scratch(layout) as scratch:
+        _snapshot(layout, cluster, scratch / SNAPSHOT)
+        with (
+            replacing(path, durable=True) as file,
+            tarfile.open(None, "w:gz", file, compresslevel=3) as archive,
+        ):
+            archive.add(scratch / SNAPSHOT, SNAPSHOT)
+            for name in (SETTINGS, *KEYS, *OPTIONAL):
+                if name not in OPTIONAL or (layout.root / name).exists():
+                    archive.add((layout.root / name).resolve(), name)
+
+
+def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
+    why = ""
+    for replica in cluster.replicas:
+        with layout.reach(replica.etcd_socket) as socket:
+            endpoint = snapshot_download.Endpoint(f"unix:{quote(socket)}", secure=False)
+            try:
+                snapshot_download.save(OsDisk(), endpoint, path, SNAPSHOT_SECONDS)
+                return
+            except (snapshot_download.DownloadError, OfflineError) as error:
+                why = str(error)
+    raise BackupError(f"no store of this machine gave a snapshot ({why}); see: podling status")
+
+
+def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
+    """Make a new cluster of the shape of `spec`, with the objects and keys of a backup.
+
+    It has a new cluster id, so that no member of the old one can be taken for one of its own.
+    Raises LauncherError.
+    """
+    if layout.cluster_file.exists() or any((layout.root / "data").iterdir()):
+        raise BackupError(
+            f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
+            "with: podling down --purge"
+        )
+    if spec.etcd_servers:
+        raise BackupError("a backup cannot be restored into an etcd: leave out --etcd-servers")
+    with _scratch(layout) as scratch:
+        _extract(path, scratch)
+        former = cluster_file.load(scratch / SETTINGS)
+        cluster, listener = cluster_spec.design(spec, ids.system_rng(), former)
+        listener.close()
+        cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
+        for name in (*KEYS, *OPTIONAL):
+            if (scratch / name).exists():
+                write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
+    cluster_spec.create(layout, cluster, spec)
+
+
+def _extract(path: Path, folder: Path) -> None:
+    """Only the names that a backup has, and only their content."""
+    (folder / "pki").mkdir()
+    try:
+        with gzip.open(path) as stream, tarfile.open(None, "r|", stream) as archive:
+            for member in archive:
+                wanted = member.isfile() and member.name in (SNAPSHOT, SETTINGS, *KEYS, *OPTIONAL)
+                if wanted and (content := archive.extractfile(member)):
+                    with (folder / member.name).open("wb") as file:
+                        shutil.copyfileobj(content, file)
+            stream.seek(0, os.SEEK_END)  # the checksum is there
+    except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError) as error:
+        raise BackupError(f"{path} is damaged, or not from `podling backup`: {error}") from None
+    if missing := [name for name in (SNAPSHOT, SETTINGS, *KEYS) if not (folder / name).exists()]:
+        raise BackupError(f"{path} is not from `podling backup`: it has no {missing[0]}")
+
+
+def _restore_stores(layout: Layout, cluster: Cluster, snapshot: Path) -> Cluster:
+    """Returns the cluster with the ids that its members got."""
+    urls = {replica.name: [replica.peer_url] for replica in cluster.replicas}
+    replicas = []
+    for replica in cluster.replicas:
+        request = store_restore.RestoreRequest(
+            snapshot,
+            layout.data(replica.name),
+            replica.name,
+            cluster=urls,
+            token=str(cluster.cluster_id),
+            peer_urls=urls[replica.name],
+            bump_revision=REVISION_BUMP,
+            mark_compacted=True,
+        )
+        try:
+            identity = store_restore.restore(OsDisk(), request).identity
+        except OfflineError as error:
+            raise BackupError(f"the backup cannot be restored: {error}") from None
+        replicas.append(dataclasses.replace(replica, member_id=identity.member_id))
+    return dataclasses.replace(cluster, cluster_id=identity.cluster_id, replicas=tuple(replicas))
+
+
+@contextlib.contextmanager
+def _scratch(layout: Layout) -> Iterator[Path]:
+    """In the cluster's folder, which pods do not see."""
+    with tempfile.TemporaryDirectory(dir=layout.root / "run") as folder:
+        yield Path(folder)

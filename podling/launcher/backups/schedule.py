@@ -1,0 +1,98 @@
+"""Scheduled backups, and their retention.
+
+The schedule is a file that says when the last one was made, so it survives restarts. The work is
+done by `podling backup` in a process of its own.
+"""
+
+import asyncio
+import dataclasses
+import json
+import logging
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+
+from podling.aiokit.clock import WallClock
+from podling.aiokit.tasks import TaskSet
+from podling.launcher import supervision
+from podling.launcher.layout import Layout
+from podling.launcher.private_files import write_private
+
+log = logging.getLogger(__name__)
+
+INTERVAL, RETRY = 5.0, 60.0
+"""Seconds between two looks at the schedule, and after a backup that failed."""
+SUFFIX = ".tar.gz"
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    every: float
+    """Seconds."""
+    keep: int
+    folder: str
+    prefix: str
+    """Of the files; those of other clusters and machines in the folder are left alone."""
+    last: float = 0.0
+    """When the last one was made, in seconds since the epoch."""
+
+    def made(self) -> list[Path]:
+        """Oldest first."""
+        return sorted(Path(self.folder).glob(f"{self.prefix}-{'[0-9]' * 8}T*Z{SUFFIX}"))
+
+    def next_file(self, now: float) -> Path:
+        return Path(self.folder) / file_name(self.prefix, now)
+
+    def prune(self) -> None:
+        for path in self.made()[: -self.keep]:
+            path.unlink()
+
+
+def file_name(prefix: str, now: float) -> str:
+    return f"{prefix}-{datetime.fromtimestamp(now, UTC):%Y%m%dT%H%M%SZ}{SUFFIX}"
+
+
+def save(layout: Layout, schedule: Schedule) -> None:
+    write_private(layout.backup_schedule, json.dumps(dataclasses.asdict(schedule)), durable=True)
+
+
+def load(layout: Layout) -> Schedule | None:
+    """None if there is none. Raises OSError, TypeError or ValueError."""
+    path = layout.backup_schedule
+    return Schedule(**json.loads(path.read_bytes())) if path.exists() else None
+
+
+class ScheduledBackups:
+    """Component. It never touches the folder of the backups, which may be a mount that hangs."""
+
+    name = "scheduled-backups"
+
+    def __init__(self, layout: Layout, clock: WallClock) -> None:
+        self._layout = layout
+        self._clock = clock
+        self._tasks = TaskSet(self.name)
+
+    async def start(self) -> None:
+        self._tasks.spawn(self._run(), name="run")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    async def _run(self) -> None:
+        while True:
+            await asyncio.sleep(INTERVAL)
+            try:
+                await self._back_up_if_due()
+            except (OSError, TypeError, ValueError) as error:
+                log.error("the scheduled backup failed: %s", error)
+                await asyncio.sleep(RETRY)
+
+    async def _back_up_if_due(self) -> None:
+        schedule = load(self._layout)
+        if schedule is None or 0 <= self._clock() - schedule.last < schedule.every:
+            return
+        process = await asyncio.create_subprocess_exec(
+            *supervision.command(self._layout, "backup", "--scheduled")
+        )
+        if await process.wait():
+            raise OSError(f"`podling backup` ended with {process.returncode}")

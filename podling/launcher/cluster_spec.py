@@ -1,0 +1,97 @@
+"""A new cluster: what is asked for, and the `cluster.yaml` that comes of it."""
+
+import contextlib
+import random
+import socket
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from podling.aiokit import ids
+from podling.launcher import addresses, cluster_file
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.errors import LauncherError
+from podling.launcher.layout import ETCD_FILES, Layout
+from podling.launcher.machines import membership, roster
+from podling.launcher.machines.roster import Machine, Roster
+from podling.launcher.private_files import write_private
+from podling.launcher.store import member_urls
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterSpec:
+    """How a cluster is made where there is none yet."""
+
+    replicas: int = 3
+    nodes: int = 3
+    timings: str = "local"
+    max_nodes: int = 0
+    hollow_nodes: int | None = None
+    """Also changes a cluster that exists; None: as many as it has."""
+    advertise: str = ""
+    """The address at which other machines reach this one; empty: none can join."""
+    name: str = ""
+    """Of this machine; empty: its hostname."""
+    shared_volumes: str = ""
+    etcd_servers: str = ""
+    etcd_cafile: Path | None = None
+    etcd_certfile: Path | None = None
+    etcd_keyfile: Path | None = None
+
+
+def design(
+    spec: ClusterSpec, rng: random.Random, former: Cluster | None = None
+) -> tuple[Cluster, socket.socket]:
+    """The cluster and its API listener; `former`: the one it is restored from. LauncherError."""
+    _validate(spec)
+    cluster, listener = addresses.design(
+        spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former
+    )
+    cluster = replace(
+        cluster,
+        max_nodes=spec.max_nodes,
+        etcd_servers=spec.etcd_servers,
+        shared_volumes=spec.shared_volumes or (former.shared_volumes if former else ""),
+    )
+    with contextlib.ExitStack() as undo:
+        undo.enter_context(listener)
+        membership.check_shared_volumes(cluster)
+        if spec.advertise:
+            machine = _first_machine(spec, ids.random_uuid(), ids.random_u64())
+            membership.validate(machine)
+            with membership.listening(machine, store=not spec.etcd_servers):
+                cluster = membership.on_machine(cluster, machine, joined=False)
+        undo.pop_all()
+    return cluster, listener
+
+
+def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
+    """Write the files of a cluster that was designed; with the last one it exists."""
+    sources = spec.etcd_cafile, spec.etcd_certfile, spec.etcd_keyfile
+    for name, source in zip(ETCD_FILES, sources, strict=True):
+        if source is not None:
+            write_private(layout.pki / name, source.read_bytes(), durable=True)
+    if cluster.machine is not None:
+        first = _first_machine(spec, cluster.machine.uid, cluster.replicas[0].member_id)
+        roster.save(Roster(cluster.cluster_id, (first,)), layout)
+    cluster_file.save(cluster, layout.cluster_file)
+
+
+def _first_machine(spec: ClusterSpec, uid: str, member_id: int) -> Machine:
+    name, role = spec.name or membership.default_name(), "both" if spec.nodes else "replica"
+    return Machine(name, spec.advertise, uid, role, member_id)
+
+
+def _validate(spec: ClusterSpec) -> None:
+    if spec.advertise and (spec.replicas > 1 or spec.nodes > 1 or spec.max_nodes):
+        raise LauncherError(
+            "with --advertise a machine has one replica, so that it never holds a majority, and "
+            "one node at most: add more with `podling join`"
+        )
+    if spec.name and not spec.advertise:
+        raise LauncherError("--name is for a machine among others: give --advertise, too")
+    if spec.etcd_servers:
+        member_urls.parse("--etcd-servers", spec.etcd_servers)
+    if bool(spec.etcd_certfile) != bool(spec.etcd_keyfile):
+        raise LauncherError("--etcd-certfile and --etcd-keyfile must be given together")
+    if (spec.etcd_cafile or spec.etcd_certfile) and not spec.etcd_servers.startswith("https:"):
+        raise LauncherError("certificates for etcd need --etcd-servers with https:// URLs")

@@ -1,0 +1,80 @@
+"""What an administrator does on a replica's machine: tokens, and removing machines."""
+
+import json
+from http import HTTPStatus
+
+from podling.aiokit import ids
+from podling.aiokit.clock import WallClock
+from podling.launcher import cluster_file
+from podling.launcher.addresses import AGENT_PORT
+from podling.launcher.api_probe import ApiProbe, ProbeError
+from podling.launcher.layout import Layout
+from podling.launcher.machines import membership, roster, tokens
+from podling.launcher.machines.roster import MachineError, Roster
+from podling.launcher.machines.tokens import Grant, Token
+
+SECRETS = f"/api/v1/namespaces/{roster.NAMESPACE}/secrets"
+REQUEST_SECONDS = 30.0
+TOKEN_TTL = 3600.0
+
+
+class Administration:
+    """The constructor and all methods raise LauncherError."""
+
+    def __init__(self, layout: Layout, clock: WallClock) -> None:
+        self._layout = layout
+        self._clock = clock
+        self._cluster = cluster_file.load(layout.cluster_file)
+        self._me = membership.entry(self._cluster)
+        check_administers(layout, self._cluster)
+        self._probe = ApiProbe.of(layout)
+
+    def join_command(self, uses: int, ttl: float = TOKEN_TTL, *, nodes_only: bool = False) -> str:
+        """With a new token, which admits `uses` machines for `ttl` seconds."""
+        for grant in self.tokens():
+            if grant.expiration + TOKEN_TTL < self._clock():
+                self.revoke(grant.id)
+        pin = tokens.pin(self._layout.certificate("ca").read_bytes())
+        token = Token(ids.random_word(6), ids.random_word(16), pin)
+        grant = Grant(token.id, token.digest, self._clock() + ttl, uses, nodes_only)
+        self._api("POST", SECRETS, json.dumps(grant.to_secret()).encode())
+        role = " --role node" if nodes_only else ""
+        return f"podling join {self._me.address} --token {token}{role}"
+
+    def tokens(self) -> list[Grant]:
+        listed = self._api("GET", f"{SECRETS}?fieldSelector=type%3D{tokens.SECRET_TYPE}")
+        return [Grant.of(secret) for secret in json.loads(listed)["items"]]
+
+    def revoke(self, token_id: str) -> None:
+        if token_id not in {grant.id for grant in self.tokens()}:
+            raise MachineError(f"there is no token {token_id!r}; see: podling token list")
+        self._api("DELETE", f"{SECRETS}/{tokens.PREFIX}{token_id}")
+
+    def remove(self, name: str) -> None:
+        """By the agent of a replica that stays: one that leaves cannot finish the job."""
+        current = Roster.of(json.loads(self._api("GET", roster.PATH)))
+        staying = current.without(current.named(name)).replicas
+        why = f"{name} has the only replica; to end the cluster, run: podling down --purge"
+        for other in sorted(staying, key=lambda each: each.uid != self._me.uid):
+            path = f"/v1/machines/{name}"
+            try:
+                self._probe.send("DELETE", other.address, AGENT_PORT, path, b"", REQUEST_SECONDS)
+                return
+            except ProbeError as error:
+                busy = error.status == HTTPStatus.SERVICE_UNAVAILABLE
+                why = f"try again after waiting for {error.message}" if busy else error.message
+        raise MachineError(why)
+
+    def _api(self, method: str, path: str, body: bytes = b"") -> bytes:
+        address, port = self._cluster.api_address, self._cluster.api_port
+        try:
+            return self._probe.send(method, address, port, path, body, REQUEST_SECONDS)
+        except ProbeError as error:
+            raise MachineError(f"{error.message}; see: podling status") from None
+
+
+def check_administers(layout: Layout, cluster: cluster_file.Cluster) -> None:
+    """Raise MachineError unless this machine has the cluster's keys."""
+    if not cluster.replicas:
+        where = ", ".join(each.name for each in roster.load(layout).replicas)
+        raise MachineError(f"this machine is only a node; run that on one with a replica: {where}")

@@ -1,0 +1,142 @@
+"""The agent's HTTPS server: who may ask for what. `messages` lists the requests."""
+
+import asyncio
+import ssl
+from http import HTTPStatus
+
+import msgspec
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError
+from podling.launcher.addresses import AGENT_PORT
+from podling.launcher.cluster_file import AGENT
+from podling.launcher.credentials import MACHINE_UID, MACHINES, MASTERS
+from podling.launcher.layout import Layout
+from podling.launcher.machines.agent.registrar import Registrar
+from podling.launcher.machines.agent.reporter import Reporter
+from podling.launcher.machines.messages import JoinRequest
+from podling.launcher.machines.roster import MachineError, TryAgain
+
+BODY_MAX = 64 * 1024
+IDLE_SECONDS = 30.0
+"""For a request to arrive, and for its answer: anonymous callers hold nothing longer."""
+
+
+class AgentServer:
+    """Component."""
+
+    name = "agent-server"
+
+    def __init__(
+        self, layout: Layout, address: str, reporter: Reporter, registrar: Registrar | None
+    ) -> None:
+        """`registrar` is None on a machine without a replica."""
+        self._layout = layout
+        self._address = address
+        self._reporter = reporter
+        self._own_registrar = registrar
+        self._volumes = VolumeFolders(layout.volumes)
+        application = web.Application(middlewares=[_errors], client_max_size=BODY_MAX)
+        application.add_routes(
+            [
+                web.get("/v1/hello", self._hello),
+                web.post("/v1/echo", self._echo),
+                web.post("/v1/{step:preflight|join}", self._join),
+                web.get("/v1/report", self._report),
+                web.post("/v1/certificates", self._renew),
+                web.delete("/v1/machines/{name}", self._remove),
+                web.put("/v1/volumes", self._volume),
+                web.delete("/v1/volumes", self._volume),
+            ]
+        )
+        self._runner = web.AppRunner(
+            application,
+            access_log=None,
+            shutdown_timeout=1.0,
+            keepalive_timeout=IDLE_SECONDS,
+            auto_decompress=False,
+        )
+
+    async def start(self) -> None:
+        layout = self._layout
+        tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=layout.certificate("ca"))
+        tls.load_cert_chain(layout.certificate(AGENT), layout.key(AGENT))
+        tls.verify_mode = ssl.CERT_OPTIONAL
+        await self._runner.setup()
+        await web.TCPSite(self._runner, self._address, AGENT_PORT, ssl_context=tls).start()
+
+    async def stop(self) -> None:
+        await self._runner.cleanup()
+
+    @property
+    def _registrar(self) -> Registrar:
+        if self._own_registrar is None:
+            raise MachineError(f"{self._address} is only a node: name a machine with a replica")
+        return self._own_registrar
+
+    async def _hello(self, _: web.Request) -> web.Response:
+        return _json(self._reporter.hello())
+
+    async def _echo(self, request: web.Request) -> web.Response:
+        return web.Response(body=await request.read())
+
+    async def _join(self, request: web.Request) -> web.Response:
+        joining = msgspec.json.decode(await request.read(), type=JoinRequest)
+        registrar = self._registrar
+        step = registrar.join if request.match_info["step"] == "join" else registrar.preflight
+        return _json(await step(joining, request.remote or ""))
+
+    async def _report(self, request: web.Request) -> web.Response:
+        _authorize(request, MACHINES, MASTERS)
+        return _json(await self._reporter.report(with_links="links" in request.query))
+
+    async def _renew(self, request: web.Request) -> web.Response:
+        groups = _authorize(request, MACHINES)
+        requests = msgspec.json.decode(await request.read(), type=dict[str, str])
+        for machine in (await self._registrar.current()).machines:
+            if MACHINE_UID + machine.uid in groups:
+                return _json(self._registrar.sign(machine, requests))
+        raise MachineError("this machine was removed from the cluster")
+
+    async def _remove(self, request: web.Request) -> web.Response:
+        _authorize(request, MASTERS)
+        await self._registrar.remove(request.match_info["name"])
+        return _json({})
+
+    async def _volume(self, request: web.Request) -> web.Response:
+        _authorize(request, MASTERS)
+        change = self._volumes.make if request.method == "PUT" else self._volumes.remove
+        await change(await request.json())
+        return _json({})
+
+
+def _authorize(request: web.Request, *allowed: str) -> set[str]:
+    """The groups of the caller's certificate; raises PermissionError unless one is `allowed`."""
+    subject = (request.get_extra_info("peercert") or {}).get("subject", ())
+    groups = {value for part in subject for key, value in part if key == "organizationName"}
+    if groups.isdisjoint(allowed):
+        raise PermissionError(f"this takes a certificate of {' or '.join(allowed)}")
+    return groups
+
+
+@web.middleware
+async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    try:
+        async with asyncio.timeout(IDLE_SECONDS):
+            return await handler(request)
+    except TryAgain as error:
+        status, message = HTTPStatus.SERVICE_UNAVAILABLE, str(error)
+    except (ApiError, TransportError, TimeoutError) as error:
+        status, message = HTTPStatus.SERVICE_UNAVAILABLE, f"the API server ({error})"
+    except PermissionError as error:
+        status, message = HTTPStatus.FORBIDDEN, str(error)
+    except (MachineError, OSError, ValueError, msgspec.DecodeError) as error:
+        status, message = HTTPStatus.BAD_REQUEST, str(error)
+    return _json({"message": message}, status)
+
+
+def _json(answer: object, status: int = HTTPStatus.OK) -> web.Response:
+    return web.json_response(body=msgspec.json.encode(answer), status=status)

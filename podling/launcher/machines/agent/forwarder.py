@@ -1,0 +1,81 @@
+"""The local address of the API: each connection is passed on to a replica that serves.
+
+Bytes only; TLS ends at the API server. Connections to a replica that has stopped serving are reset
+once another one serves, so that watches move on instead of going silent.
+"""
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Iterable
+
+from podling.aiokit.tasks import TaskSet
+from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
+
+DIAL_SECONDS = 2.0
+CHUNK_BYTES = 256 * 1024
+
+
+class Forwarder:
+    """Component: accepts from `listener`, and connects to the same port of a replica."""
+
+    def __init__(self, listener: socket.socket, own_address: str, monitor: ReplicaMonitor) -> None:
+        self._listener = listener
+        self._port = listener.getsockname()[1]
+        self.name = f"forwarder/{self._port}"
+        self._own_address = own_address
+        self._monitor = monitor
+        self._tasks = TaskSet(self.name)
+        self._server: asyncio.Server | None = None
+        self._relays: dict[asyncio.StreamWriter, str] = {}
+        """The replica's address for each client."""
+        monitor.subscribers.append(self._fail_over)
+
+    async def start(self) -> None:
+        self._server = await asyncio.start_server(self._accept, sock=self._listener)
+
+    async def stop(self) -> None:
+        if self._server is not None:
+            self._server.close()
+        await self._tasks.close()
+
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._tasks.spawn(self._forward(reader, writer), name="connection")
+
+    def _serving(self) -> set[str]:
+        return {each.address for each in self._monitor.serving}
+
+    def _candidates(self) -> Iterable[str]:
+        """Those that serve first: this machine's own, then in an order of this process's own."""
+        serving = self._serving()
+        replicas = (each.address for each in self._monitor.roster.replicas)
+        return sorted(replicas, key=lambda a: (a not in serving, a != self._own_address, hash(a)))
+
+    async def _forward(self, reader: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
+        with contextlib.closing(client):
+            for address in self._candidates():
+                try:
+                    async with asyncio.timeout(DIAL_SECONDS):
+                        answers, server = await asyncio.open_connection(address, self._port)
+                except OSError:
+                    continue
+                self._relays[client] = address
+                try:
+                    await asyncio.gather(_copy(reader, server), _copy(answers, client))
+                finally:
+                    del self._relays[client]
+                return
+
+    def _fail_over(self) -> None:
+        serving = self._serving()
+        for client, address in tuple(self._relays.items()):
+            if serving and address not in serving:
+                client.transport.abort()
+
+
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """The end of one direction ends both: HTTP over TLS has no half-closed connections."""
+    with contextlib.closing(writer), contextlib.suppress(OSError):
+        while (data := await reader.read(CHUNK_BYTES)) and not writer.is_closing():
+            writer.write(data)
+            await writer.drain()

@@ -1,0 +1,236 @@
+"""Admits machines to the cluster and removes them; the agent of every replica can.
+
+A join uses the token, takes a place in the roster, and adds a learner to the store, in that order
+and each repeatably: whatever is interrupted shows in `podling status`, and can be joined again or
+removed.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from podling import __version__
+from podling.aiokit.clock import WallClock
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects import meta
+from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
+from podling.kube.objects.meta import Object
+from podling.launcher import credentials
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.layout import Layout
+from podling.launcher.machines import membership, tokens
+from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
+from podling.launcher.machines.agent.store_members import StoreMembers
+from podling.launcher.machines.messages import JoinRequest, Offer, version_skew
+from podling.launcher.machines.roster import (
+    CONFIG_MAP,
+    KEY,
+    NAMESPACE,
+    Machine,
+    MachineError,
+    Roster,
+)
+from podling.launcher.machines.tokens import Grant, Token
+
+log = logging.getLogger(__name__)
+
+INTERVAL = 0.5
+DIAL_SECONDS = 4.0
+RBAC = "rbac.authorization.k8s.io"
+ROLE: Object = {
+    "metadata": {"name": credentials.MACHINES},
+    "rules": [
+        {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch"]},
+        {
+            "apiGroups": [""],
+            "resources": ["configmaps"],
+            "resourceNames": [CONFIG_MAP],
+            "verbs": ["get"],
+        },
+    ],
+}
+BINDING: Object = {
+    "metadata": {"name": credentials.MACHINES},
+    "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": credentials.MACHINES},
+    "subjects": [{"apiGroup": RBAC, "kind": "Group", "name": credentials.MACHINES}],
+}
+
+
+class Registrar:
+    """Component. Its methods raise MachineError, and the errors of the client."""
+
+    name = "registrar"
+
+    def __init__(
+        self,
+        layout: Layout,
+        cluster: Cluster,
+        client: Client,
+        monitor: ReplicaMonitor,
+        store: StoreMembers | None,
+        clock: WallClock,
+        fatal: OnDeath,
+    ) -> None:
+        """`client` is of this machine's own API server; `store` is None beside an etcd."""
+        self._layout = layout
+        self._cluster = cluster
+        self._client = client
+        self._monitor = monitor
+        self._store = store
+        self._clock = clock
+        self._tasks = TaskSet(self.name, fatal)
+
+    async def start(self) -> None:
+        self._tasks.spawn(self._reconcile(), name="reconcile")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    async def preflight(self, request: JoinRequest, caller: str) -> Offer:
+        """Whether the machine could join; it listens on its ports meanwhile."""
+        machine = request.machine
+        current = await self._check(request, caller)
+        ports = machine.ports(store=self._store is not None)
+        reached = await asyncio.gather(*(_is_open(machine.address, port) for port in ports))
+        if closed := [
+            str(port) for port, is_open in zip(ports, reached, strict=True) if not is_open
+        ]:
+            raise MachineError(
+                f"the cluster cannot connect to TCP port {', '.join(closed)} of this machine "
+                f"({machine.address}): open it in the firewall"
+            )
+        return Offer(self._layout.cluster_file.read_text(), current)
+
+    async def join(self, request: JoinRequest, caller: str) -> Offer:
+        machine = replace(request.machine, member_id=0)
+        await self._check(request, caller)
+        files = self.sign(machine, request.signing_requests)
+        await self._client.update(kinds.SECRET, await self._used_token(request))
+        current = await self._edit(lambda roster: roster.with_machine(machine))
+        if machine.has_replica:
+            files |= credentials.replica_files(self._layout)
+        if machine.has_replica and self._store is not None:
+            try:
+                member = replace(machine, member_id=await self._store.add_learner(machine))
+            except MachineError:
+                await self.remove(machine.name)
+                raise
+            current = await self._edit(lambda roster: roster.with_machine(member))
+        log.info("%s at %s has joined (%s)", machine.name, machine.address, machine.role)
+        return Offer(self._layout.cluster_file.read_text(), current, files)
+
+    def sign(self, machine: Machine, requests: Mapping[str, str]) -> dict[str, str]:
+        """Certificates by file name. Of a request only the key counts, never its subject."""
+        authority = credentials.authority(self._layout, self._cluster, self._clock)
+        try:
+            return {
+                f"{name}.crt": authority.sign_request(subject, requests[name])
+                for name, subject in credentials.machine_identities(machine).items()
+            }
+        except (KeyError, ValueError) as error:
+            raise MachineError(f"bad certificate signing request: {error}") from None
+
+    async def remove(self, name: str) -> None:
+        machine = (await self.current()).named(name)
+        if self._store is not None:
+            await self._store.remove(machine)
+        await self._delete_node(machine.node_name)
+        await self._edit(lambda roster: roster.without(machine))
+        log.info("%s was removed", name)
+
+    async def current(self) -> Roster:
+        return Roster.of(await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE))
+
+    async def _check(self, request: JoinRequest, caller: str) -> Roster:
+        machine = request.machine
+        await self._used_token(request)
+        membership.validate(machine)
+        if version_skew(__version__, request.version) not in (0, 1):
+            raise MachineError(f"the cluster runs Podling {__version__}: install that version here")
+        # This also keeps a machine from getting a certificate for the address of another.
+        if caller != machine.address:
+            raise MachineError(
+                f"the cluster sees this machine as {caller}, not as {machine.address}: machines "
+                "must reach each other without NAT; use a private network, or a VPN like WireGuard"
+            )
+        current = await self.current()
+        current.with_machine(machine)
+        before = current.find(machine.uid)
+        changed = before is not None and replace(before, member_id=machine.member_id) != machine
+        if changed or (self._store is not None and await self._store.has_started(machine)):
+            name = (before or machine).name
+            raise MachineError(
+                f"{name} has joined before; first run: podling machine remove {name}"
+            )
+        return current
+
+    async def _used_token(self, request: JoinRequest) -> Object:
+        """Its Secret as it is to be written."""
+        token = Token.parse(request.token)
+        try:
+            secret = await self._client.get(kinds.SECRET, tokens.PREFIX + token.id, NAMESPACE)
+        except NotFound:
+            raise MachineError(tokens.INVALID) from None
+        used = Grant.of(secret).used(token, request.machine, self._clock())
+        return used.to_secret() | {"metadata": secret["metadata"]}
+
+    async def _edit(self, edit: Callable[[Roster], Roster]) -> Roster:
+        while True:
+            stored = await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE)
+            edited = edit(Roster.of(stored))
+            with contextlib.suppress(Conflict):
+                await self._write(stored, edited)
+                return edited
+
+    async def _write(self, stored: Object, roster: Roster) -> None:
+        data = {"data": {KEY: roster.encode()}}
+        written = await self._client.update(kinds.CONFIG_MAP, stored | data)
+        self._monitor.update(roster, meta.resource_version(written))
+
+    async def _reconcile(self) -> None:
+        """There is something to do only while a replica does not serve."""
+        while True:
+            if not self._monitor.serving:
+                with contextlib.suppress(ApiError, TransportError):
+                    await self._publish()
+            if self._store and set(self._monitor.roster.replicas) - self._monitor.serving:
+                await self._store.promote_learners()
+            await asyncio.sleep(INTERVAL)
+
+    async def _publish(self) -> None:
+        """Write our copy of the roster if the cluster is new or restored, or has lost its own."""
+        ours = self._monitor.roster
+        empty = {"metadata": {"name": CONFIG_MAP, "namespace": NAMESPACE}}
+        for kind, obj in (
+            (kinds.CLUSTER_ROLE, ROLE),
+            (kinds.CLUSTER_ROLE_BINDING, BINDING),
+            (kinds.CONFIG_MAP, empty),
+        ):
+            with contextlib.suppress(AlreadyExists):
+                await self._client.create(kind, obj)
+        stored = await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE)
+        with contextlib.suppress(ValueError):
+            if Roster.of(stored).cluster_id == ours.cluster_id:
+                return
+            if self._store is None:
+                raise MachineError("--etcd-servers hold another cluster: use `podling join`")
+        await self._write(stored, ours)
+
+    async def _delete_node(self, name: str) -> None:
+        with contextlib.suppress(NotFound):
+            await self._client.delete(kinds.NODE, name)
+
+
+async def _is_open(address: str, port: int) -> bool:
+    try:
+        async with asyncio.timeout(DIAL_SECONDS):
+            _, writer = await asyncio.open_connection(address, port)
+    except OSError:
+        return False
+    writer.close()
+    return True

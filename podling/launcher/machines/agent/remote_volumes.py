@@ -1,0 +1,47 @@
+"""Volume folders over several machines: the agent of the machine with the disk does the work."""
+
+from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
+from podling.kube.objects import own_volumes
+from podling.kube.objects.meta import Object
+from podling.launcher.layout import ADMIN, Layout
+from podling.launcher.machines import roster
+from podling.launcher.machines.agent import agent_client
+from podling.launcher.machines.roster import Machine
+
+TIMEOUT = 20.0
+"""Seconds; a removal that takes longer goes on, and is asked for again."""
+
+
+class RemoteVolumes(VolumeFolders):
+    """For the provisioner, on whichever replica leads."""
+
+    def __init__(self, layout: Layout, *, shared: bool) -> None:
+        """`shared`: whether there is a folder that all machines mount."""
+        super().__init__(layout.volumes)
+        self._layout = layout
+        self._shared = shared
+
+    async def make(self, csi: Object) -> None:
+        if csi["driver"] == own_volumes.SHARED:
+            if not self._shared:
+                raise OSError("the machines share no folder: see --shared-volumes of `podling up`")
+            await super().make(csi)
+        elif machine := self._machine(csi):
+            await self._call(machine, "PUT", csi)
+        else:
+            raise OSError(f"no machine of the cluster has the node of {csi['volumeHandle']}")
+
+    async def remove(self, csi: Object) -> None:
+        """The volumes of a machine that was removed went with it."""
+        if csi["driver"] == own_volumes.SHARED:
+            await super().remove(csi)
+        elif machine := self._machine(csi):
+            await self._call(machine, "DELETE", csi)
+
+    def _machine(self, csi: Object) -> Machine | None:
+        node = csi["volumeHandle"].partition("/")[0]
+        return next((m for m in roster.load(self._layout).machines if m.node_name == node), None)
+
+    async def _call(self, machine: Machine, method: str, csi: Object) -> None:
+        async with agent_client.session(self._layout, ADMIN) as session:
+            await agent_client.call(session, machine, f"{method} /v1/volumes", csi, timeout=TIMEOUT)

@@ -1,0 +1,85 @@
+"""Which replicas there are, and which of them serve.
+
+One request finds out both: a linearizable read of the roster. `/readyz` would not do, as a replica
+that is cut off from its quorum still passes it.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable
+
+import aiohttp
+
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.launcher.addresses import API_PORT
+from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
+from podling.launcher.machines.roster import Machine, Roster
+
+log = logging.getLogger(__name__)
+
+INTERVAL = 1.0
+TIMEOUT = aiohttp.ClientTimeout(total=3.0)
+"""Longer than an election."""
+
+
+class ReplicaMonitor:
+    """Component; keeps this machine's copy of the roster up to date."""
+
+    name = "replica-monitor"
+
+    def __init__(self, layout: Layout, session: aiohttp.ClientSession, fatal: OnDeath) -> None:
+        self._layout = layout
+        self._session = session
+        self._tasks = TaskSet(self.name, fatal)
+        self._probed: set[Machine] = set()
+        self._resource_version = 0
+        self.roster = roster.load(layout)
+        self.serving: set[Machine] = set()
+        self.subscribers: list[Callable[[], None]] = []
+        """Called after each probe."""
+
+    async def start(self) -> None:
+        self._follow()
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    def update(self, current: Roster, resource_version: str) -> None:
+        """Take a roster that was read or written, unless a newer one is known."""
+        if int(resource_version) > self._resource_version:
+            self._resource_version = int(resource_version)
+            if current != self.roster:
+                self.roster = current
+                roster.save(current, self._layout)
+                self._follow()
+
+    def _follow(self) -> None:
+        for machine in set(self.roster.replicas) - self._probed:
+            self._probed.add(machine)
+            self._tasks.spawn(self._monitor(machine), name=machine.name)
+
+    async def _monitor(self, machine: Machine) -> None:
+        while machine in self.roster.replicas:
+            serves = await self._probe(machine)
+            if serves != (machine in self.serving):
+                log.info("%s %s", machine.replica.name, "serves" if serves else "does not serve")
+                self.serving ^= {machine}
+            for subscriber in self.subscribers:
+                subscriber()
+            await asyncio.sleep(INTERVAL)
+        self.serving.discard(machine)
+        self._probed.remove(machine)
+
+    async def _probe(self, machine: Machine) -> bool:
+        url = f"https://{machine.address}:{API_PORT}{roster.PATH}"
+        with contextlib.suppress(aiohttp.ClientError, TimeoutError, ValueError):
+            async with self._session.get(url, timeout=TIMEOUT, raise_for_status=True) as response:
+                config_map = await response.json()
+            current = Roster.of(config_map)
+            # A cluster that was restored from a backup of ours has our authority, too.
+            if current.cluster_id == self.roster.cluster_id:
+                self.update(current, config_map["metadata"]["resourceVersion"])
+                return True
+        return False

@@ -1,0 +1,66 @@
+"""How this machine is, and its links to the others; measured when it is asked for."""
+
+import asyncio
+from dataclasses import dataclass
+
+import aiohttp
+import msgspec
+
+from podling import __version__
+from podling.aiokit.clock import WallClock
+from podling.launcher import certificates
+from podling.launcher.cluster_file import AGENT, Cluster
+from podling.launcher.forking import process_lock
+from podling.launcher.layout import Layout
+from podling.launcher.machines import membership
+from podling.launcher.machines.agent import agent_client
+from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
+from podling.launcher.machines.agent.store_members import StoreMembers
+from podling.launcher.machines.messages import Hello, Link, Report
+from podling.launcher.machines.roster import Machine
+from podling.node.runtime.shim import protocol
+
+LINK_SECONDS = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class Reporter:
+    layout: Layout
+    cluster: Cluster
+    session: aiohttp.ClientSession
+    monitor: ReplicaMonitor
+    store: StoreMembers | None
+    clock: WallClock
+
+    def hello(self) -> Hello:
+        authority = self.layout.certificate("ca").read_text()
+        return Hello(authority, self.clock(), has_store=not self.cluster.etcd_servers)
+
+    async def report(self, *, with_links: bool) -> Report:
+        uid = membership.entry(self.cluster).uid
+        others = [each for each in self.monitor.roster.machines if with_links and each.uid != uid]
+        links = asyncio.gather(*map(self._link, others))
+        names = self.cluster.process_names
+        return Report(
+            version=__version__,
+            shim_protocol=protocol.VERSION,
+            store="" if self.store is None else await self.store.role(),
+            stopped=tuple(n for n in names if process_lock.holder(self.layout.lock(n)) is None),
+            serving=tuple(sorted(each.name for each in self.monitor.serving)),
+            links={each.name: link for each, link in zip(others, await links, strict=True)},
+            certificates_expire=certificates.validity(self.layout.certificate(AGENT))[1],
+        )
+
+    async def _link(self, other: Machine) -> Link:
+        try:
+            for _ in range(2):  # the first may include a handshake
+                began = self.clock()
+                answer = await agent_client.call(
+                    self.session, other, "GET /v1/hello", timeout=LINK_SECONDS
+                )
+        except agent_client.AgentError as error:
+            return Link(error=str(error).partition(": ")[2])
+        ended = self.clock()
+        return Link(
+            ended - began, msgspec.json.decode(answer, type=Hello).time - (began + ended) / 2
+        )

@@ -1,0 +1,82 @@
+"""How the machines of a cluster are, and what is wrong with them, for `podling status`."""
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+import msgspec
+
+from podling.kube.objects import timestamps
+from podling.launcher import status
+from podling.launcher.addresses import AGENT_PORT
+from podling.launcher.api_probe import ApiProbe, ProbeError
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
+from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Report
+from podling.launcher.machines.roster import Machine
+
+ASK_SECONDS = 5.0
+"""An agent tries its own links before it answers."""
+EXPIRY_WARNING = 14 * 24 * 3600.0
+
+
+@dataclass(frozen=True, slots=True)
+class MachineState:
+    machine: Machine
+    report: Report | None
+    """None if its agent does not answer."""
+    ready: str = "Unknown"
+    """The Ready condition of its node."""
+
+
+def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
+    """Ask every machine, all at once; this needs no quorum. Raises MachineError."""
+    machines, probe = roster.load(layout).machines, ApiProbe.of(layout)
+    with ThreadPoolExecutor(len(machines)) as pool:
+        reports = [pool.submit(_report, probe, each) for each in machines]
+        ready = status.readiness(cluster, probe, ASK_SECONDS)
+        return [
+            MachineState(each, report.result(), ready.get(each.node_name, "Unknown"))
+            for each, report in zip(machines, reports, strict=True)
+        ]
+
+
+def _report(probe: ApiProbe, machine: Machine) -> Report | None:
+    try:
+        answer = probe.get(machine.address, AGENT_PORT, "/v1/report?links", ASK_SECONDS)
+    except ProbeError:
+        return None
+    return msgspec.json.decode(answer, type=Report)
+
+
+def problems(states: list[MachineState], now: float) -> Iterator[str]:
+    """What is wrong, each with what to do about it. Pure."""
+    reports = {each.machine.name: each.report for each in states if each.report}
+    served = any(report.serving for report in reports.values())
+    if not served:
+        replicas = sum(each.machine.has_replica for each in states)
+        yield f"no API server has a quorum: {replicas // 2 + 1} of {replicas} replicas must meet"
+    for state in states:
+        name, report = state.machine.name, state.report
+        if report is None:
+            yield (
+                f"{name} does not answer from here: run `podling up` there, or if it is lost: "
+                f"podling machine remove {name}"
+            )
+            continue
+        if report.stopped:
+            yield f"{', '.join(report.stopped)} stopped on {name}: run `podling up` there"
+        elif served and state.machine.has_node and state.ready != "True":
+            node = state.machine.node_name
+            yield f"{node} is not Ready; see: podling kubectl describe node {node}"
+        if report.certificates_expire - now < EXPIRY_WARNING:
+            when = timestamps.format_time(report.certificates_expire)
+            yield f"the certificates of {name} expire at {when}; see logs/machine.log there"
+        for other, link in report.links.items():
+            if link.error and other in reports:
+                yield f"{name} cannot reach {other} ({link.error}): check routes and firewalls"
+            elif link.clock_offset > CLOCK_SKEW_MAX:
+                yield f"the clock of {other} is {link.clock_offset:.0f} s ahead of {name}: set both"
+    if len({report.version for report in reports.values()}) > 1:
+        yield "the machines run different versions; see: podling upgrade --plan"

@@ -1,0 +1,202 @@
+"""`podling join`: check that this machine can be part of a cluster, then be admitted to it.
+
+Nothing is changed, here or there, before every check has passed. A join that was interrupted can
+be repeated with the same token.
+"""
+
+import socket
+import ssl
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from http import HTTPStatus
+
+import msgspec
+
+from podling import __version__
+from podling.aiokit import ids
+from podling.aiokit.clock import WallClock
+from podling.launcher import addresses, certificates, cluster_file, credentials
+from podling.launcher.addresses import AGENT_PORT
+from podling.launcher.api_probe import ApiProbe, ProbeError
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.layout import Layout
+from podling.launcher.machines import membership, roster, tokens
+from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
+from podling.launcher.machines.roster import Machine, MachineError
+from podling.launcher.machines.tokens import Token
+from podling.launcher.private_files import write_private
+from podling.launcher.waiting import Deadline
+
+PROBE_SECONDS = 8.0
+REQUEST_SECONDS = 30.0
+RETRY_SECONDS = 0.5
+ECHO_BYTES = 32 * 1024
+"""Several packets of any MTU."""
+
+
+@dataclass(frozen=True, slots=True)
+class JoinSpec:
+    """What the command line says."""
+
+    server: str
+    """Address or host name of a machine that has a replica."""
+    token: Token
+    name: str
+    role: str
+    advertise: str = ""
+    """Empty: the address from which this machine reaches `server`."""
+
+
+def join(
+    layout: Layout, spec: JoinSpec, clock: WallClock, deadline: Deadline, say: Callable[[str], None]
+) -> None:
+    """Write the files with which `up` starts this machine. Raises LauncherError."""
+    _check_unused(layout, spec.token)
+    server, source = _route(spec.server)
+    say(f"contacting {server}")
+    hello = _hello(server, spec.token, clock)
+    probe = ApiProbe(ssl.create_default_context(cadata=hello.authority))
+    uid_file = layout.pki / "machine-uid"
+    uid = uid_file.read_text() if uid_file.exists() else ids.random_uuid()
+    machine = Machine(spec.name, spec.advertise or source, uid, spec.role)
+    membership.validate(machine)
+    request = JoinRequest(str(spec.token), machine, __version__)
+
+    say("checking token, ports, MTU and addresses")
+    _check_mtu(probe, server)
+    with membership.listening(machine, store=hello.has_store):
+        offer = _request(probe, server, "/v1/preflight", request, deadline, say)
+    settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}")
+    cluster = membership.on_machine(settings, machine, joined=True)
+    membership.check_shared_volumes(cluster)
+    addresses.listen(cluster).close()
+    for other in offer.roster.without(machine).machines:
+        _check_path(probe, cluster, other, say)
+
+    say(f"joining as {machine.name} at {machine.address}")
+    write_private(uid_file, uid)
+    signing_requests = {
+        name: certificates.signing_request(layout.key(name))
+        for name in credentials.machine_identities(machine)
+    }
+    request = replace(request, signing_requests=signing_requests)
+    offer = _request(probe, server, "/v1/join", request, deadline, say)
+    for name, text in {**offer.files, "ca.crt": hello.authority}.items():
+        write_private(layout.pki / name, text, durable=True)
+    roster.save(offer.roster, layout)
+    admitted = offer.roster.named(machine.name)
+    cluster_file.save(membership.on_machine(cluster, admitted, joined=True), layout.cluster_file)
+
+
+def _check_unused(layout: Layout, token: Token) -> None:
+    if not layout.cluster_file.exists() and not any((layout.root / "data").iterdir()):
+        return
+    authority = layout.certificate("ca")
+    if authority.exists() and tokens.pin(authority.read_bytes()) == token.pin:
+        raise MachineError("this machine has joined that cluster before; start it with: podling up")
+    raise MachineError(
+        f"{layout.root} has the data of another cluster: use another --dir, or remove that "
+        "cluster with: podling down --purge"
+    )
+
+
+def _route(host: str) -> tuple[str, str]:
+    """The host's address, and ours on the way to it."""
+    try:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.connect((host, AGENT_PORT))
+            return probe.getpeername()[0], probe.getsockname()[0]
+    except OSError as error:
+        raise MachineError(
+            f"cannot reach {host} ({error.strerror}): check the address and this machine's routes"
+        ) from None
+
+
+def _hello(server: str, token: Token, clock: WallClock) -> Hello:
+    """Fetch the cluster's authority, and trust it if the token pins it."""
+    unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
+    try:
+        answer = ApiProbe(unverified).get(server, AGENT_PORT, "/v1/hello", PROBE_SECONDS)
+        hello = msgspec.json.decode(answer, type=Hello)
+    except (ProbeError, msgspec.DecodeError) as error:
+        if isinstance(error.__cause__, TimeoutError) and _is_open(server, AGENT_PORT):
+            raise _mtu_error(server) from None
+        raise MachineError(
+            f"{error}; check that `podling up --advertise` ran there and that TCP port "
+            f"{AGENT_PORT} is open"
+        ) from None
+    if tokens.pin(hello.authority.encode()) != token.pin:
+        raise MachineError(f"the token is not for the cluster at {server}; {tokens.REMEDY}")
+    if abs(ahead := clock() - hello.time) > CLOCK_SKEW_MAX:
+        raise MachineError(
+            f"this machine's clock is {abs(ahead):.0f} s {'ahead of' if ahead > 0 else 'behind'} "
+            f"that of {server}: set both, for example with: timedatectl set-ntp true"
+        )
+    return hello
+
+
+def _check_path(
+    probe: ApiProbe, cluster: Cluster, other: Machine, say: Callable[[str], None]
+) -> None:
+    """From here to a machine of the cluster."""
+    ports = other.ports(store=bool(cluster.stores))
+    if not _is_open(other.address, AGENT_PORT):
+        say(f"warning: {other.name} ({other.address}) is down, or cannot be reached from here")
+    elif closed := [str(port) for port in ports if not _is_open(other.address, port)]:
+        raise MachineError(
+            f"cannot connect to TCP port {', '.join(closed)} of {other.name} ({other.address}): "
+            "open it in the firewall, or run `podling up` there"
+        )
+    else:
+        _check_mtu(probe, other.address)
+
+
+def _check_mtu(probe: ApiProbe, address: str) -> None:
+    try:
+        probe.send("POST", address, AGENT_PORT, "/v1/echo", bytes(ECHO_BYTES), PROBE_SECONDS)
+    except ProbeError as error:
+        timed_out = isinstance(error.__cause__, TimeoutError)
+        raise _mtu_error(address) if timed_out else MachineError(str(error)) from None
+
+
+def _mtu_error(address: str) -> MachineError:
+    return MachineError(
+        f"small packets reach {address}, large ones are lost: lower the MTU of both machines to "
+        "that of the network between them (ip link set DEVICE mtu N)"
+    )
+
+
+def _is_open(address: str, port: int) -> bool:
+    try:
+        socket.create_connection((address, port), PROBE_SECONDS / 2).close()
+    except OSError:
+        return False
+    return True
+
+
+def _request(
+    probe: ApiProbe,
+    server: str,
+    path: str,
+    request: JoinRequest,
+    deadline: Deadline,
+    say: Callable[[str], None],
+) -> Offer:
+    """Repeated while the cluster says that it is busy."""
+    body, waiting_for = msgspec.json.encode(request), ""
+
+    def attempt() -> bytes | None:
+        nonlocal waiting_for
+        try:
+            return probe.send("POST", server, AGENT_PORT, path, body, REQUEST_SECONDS)
+        except ProbeError as error:
+            if error.status != HTTPStatus.SERVICE_UNAVAILABLE:
+                raise MachineError(error.message) from None
+            if error.message != waiting_for:
+                waiting_for = error.message
+                say(f"waiting for {waiting_for}")
+            return None
+
+    answer = deadline.wait_for(attempt, lambda: waiting_for, RETRY_SECONDS)
+    return msgspec.json.decode(answer, type=Offer)

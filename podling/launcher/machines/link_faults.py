@@ -1,0 +1,167 @@
+"""Cuts, delays and loses the packets between this machine and another, on purpose.
+
+    python -m podling.launcher.machines.link_faults LOCK FAULT_AS_JSON
+
+iptables hands the packets to this process (NFQUEUE), which accepts them late or drops them. Without
+a listener the rules are bypassed, so a fault ends with its process, however that ends. netem would
+outlive it, would replace the device's queueing discipline, and is missing from many VMs' kernels.
+
+Source: linux/netfilter/nfnetlink_queue.h.
+"""
+
+import asyncio
+import contextlib
+import dataclasses
+import json
+import os
+import random
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from ipaddress import ip_network
+from pathlib import Path
+
+from podling.aiokit import ids
+from podling.launcher.api_probe import ApiProbe, ProbeError
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.forking import process_lock
+from podling.launcher.local_cluster import LocalCluster
+from podling.launcher.machines import membership, roster
+from podling.launcher.machines.roster import Machine, MachineError
+
+PREFIX = "link-fault-"
+"""Of the name of the process; the other machine's follows."""
+MODULE = "podling.launcher.machines.link_faults"
+IN_FORCE = "in force"
+ASK_SECONDS = 2.0
+
+NETLINK_NETFILTER = 12
+NFQNL_MSG_PACKET, NFQNL_MSG_VERDICT, NFQNL_MSG_CONFIG = 0x300, 0x301, 0x302
+NFQA_CFG_CMD, NFQA_CFG_PARAMS, NFQA_VERDICT_HDR = 1, 2, 2
+NFQNL_CFG_CMD_BIND = NFQNL_COPY_META = NLM_F_REQUEST = 1
+NF_DROP, NF_ACCEPT = 0, 1
+PACKET_ID = slice(24, 28)
+"""In a message: after nlmsghdr, nfgenmsg and the header of NFQA_PACKET_HDR, which comes first."""
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    delay: float = 0.0
+    """Seconds, in each direction."""
+    loss: float = 0.0
+    """The share of packets that is dropped; 1 is a cut."""
+    one_way: bool = False
+    """Only what this machine sends."""
+    networks: tuple[str, ...] = ()
+    """The addresses of the other machine and of its pods."""
+
+
+def inject(launcher: LocalCluster, names: Sequence[str], fault: Fault) -> None:
+    """Replace the faults of the links to these machines. Raises LauncherError."""
+    layout, cluster = launcher.layout, launcher.load()
+    if (own := membership.entry(cluster).name) in names:
+        raise MachineError(f"{own} is this machine: name the one at the other end of the link")
+    others = [roster.load(layout).named(name) for name in names]
+    if os.geteuid() or not shutil.which("iptables"):
+        raise MachineError("breaking a link takes root and iptables (apt install iptables)")
+    networks = {each.name: _networks(ApiProbe.of(layout), cluster, each) for each in others}
+    for name in names:
+        launcher.stop([PREFIX + name])
+        described = json.dumps(dataclasses.asdict(fault) | {"networks": networks[name]})
+        command = [sys.executable, "-I", "-m", MODULE, str(layout.lock(PREFIX + name)), described]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.stdout != IN_FORCE:
+            raise MachineError(f"cannot break the link to {name}: {done.stderr.strip()}")
+
+
+def _networks(probe: ApiProbe, cluster: Cluster, machine: Machine) -> list[str]:
+    """Its address, and those of its pods where they travel as they are."""
+    path = f"/api/v1/nodes/{machine.node_name}?resourceVersion=0"
+    try:
+        node = probe.get_json(cluster.api_address, cluster.api_port, path, ASK_SECONDS)
+    except ProbeError:  # it has no node, or there is no API to ask
+        return [machine.address]
+    ranges = node["spec"].get("podCIDRs", ())
+    return [machine.address, *(each for each in ranges if not ip_network(each).is_loopback)]
+
+
+def heal(launcher: LocalCluster) -> list[str]:
+    """End every fault that was injected on this machine; returns the other machines' names."""
+    names = [name for name in launcher.running() if name.startswith(PREFIX)]
+    launcher.stop(names)
+    return sorted(name.removeprefix(PREFIX) for name in names)
+
+
+class PacketQueue:
+    """One NFQUEUE, with a verdict for each of its packets."""
+
+    def __init__(self, fault: Fault, rng: random.Random) -> None:
+        self._fault = fault
+        self._rng = rng
+        self.number = rng.randrange(1024, 1 << 16)
+        self.socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
+        self.socket.setblocking(False)
+        self._send(NFQNL_MSG_CONFIG, NFQA_CFG_CMD, struct.pack("!B3x", NFQNL_CFG_CMD_BIND))
+        self._send(NFQNL_MSG_CONFIG, NFQA_CFG_PARAMS, struct.pack("!IB3x", 0, NFQNL_COPY_META))
+
+    def receive(self) -> None:
+        try:
+            message = self.socket.recv(4096)
+        except OSError:  # ENOBUFS: the kernel has dropped what did not fit
+            return
+        if struct.unpack_from("=4xH", message)[0] == NFQNL_MSG_PACKET:
+            verdict = NF_DROP if self._rng.random() < self._fault.loss else NF_ACCEPT
+            value = struct.pack("!I", verdict) + message[PACKET_ID]
+            asyncio.get_running_loop().call_later(
+                self._fault.delay, self._send, NFQNL_MSG_VERDICT, NFQA_VERDICT_HDR, value
+            )
+
+    def _send(self, kind: int, attribute: int, value: bytes) -> None:
+        body = struct.pack("!2xH", self.number) + struct.pack("=HH", 4 + len(value), attribute)
+        header = struct.pack("=IHH8x", 16 + len(body) + len(value), kind, NLM_F_REQUEST)
+        self.socket.send(header + body + value)
+
+
+@contextlib.contextmanager
+def _queued(chain: str, side: str, fault: Fault, queue: int) -> Iterator[None]:
+    iptables = ["iptables", "--wait", "--table", "mangle"]
+    rule = [chain, side, ",".join(fault.networks)]
+    rule += ["--jump", "NFQUEUE", "--queue-num", str(queue), "--queue-bypass"]
+    if subprocess.call([*iptables, "--insert", *rule]):
+        sys.exit(1)  # iptables has said why
+    try:
+        yield
+    finally:
+        subprocess.call([*iptables, "--delete", *rule])
+
+
+async def _serve(fault: Fault) -> None:
+    loop, stop = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_signal_handler(signal.SIGTERM, stop.set)
+    queue = PacketQueue(fault, ids.system_rng())
+    loop.add_reader(queue.socket, queue.receive)
+    with contextlib.ExitStack() as rules:
+        rules.enter_context(_queued("POSTROUTING", "--destination", fault, queue.number))
+        if not fault.one_way:
+            rules.enter_context(_queued("PREROUTING", "--source", fault, queue.number))
+        os.write(1, IN_FORCE.encode())
+        nothing = os.open(os.devnull, os.O_RDWR)
+        for descriptor in (0, 1, 2):  # `inject` returns when these are closed
+            os.dup2(nothing, descriptor)
+        await stop.wait()
+
+
+def main() -> None:
+    if os.fork() == 0:
+        os.setsid()
+        process_lock.hold(Path(sys.argv[1]))
+        asyncio.run(_serve(Fault(**json.loads(sys.argv[2]))))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,135 @@
+"""This machine as a member of a cluster: its `cluster.yaml`, and whether it still belongs."""
+
+import contextlib
+import dataclasses
+import errno
+import ipaddress
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+
+from podling.kube.objects import names, own_volumes
+from podling.launcher import addresses
+from podling.launcher.api_probe import ApiProbe, Asking, ProbeError
+from podling.launcher.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster, MachineEntry
+from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
+from podling.launcher.machines.roster import Machine, MachineError, Roster
+
+NAME_MAX = 48
+"""With its prefixes a name must fit a label and a certificate's common name."""
+ASK_SECONDS = 2.0
+
+
+def default_name() -> str:
+    """The first label of the host's name."""
+    return socket.gethostname().partition(".")[0].lower()
+
+
+def validate(machine: Machine) -> None:
+    """Raises MachineError."""
+    name = machine.name
+    suffixed = f"-{name}".endswith((STORE_SUFFIX, SHIM_SUFFIX))
+    if names.dns_label_errors(name) or len(name) > NAME_MAX or suffixed:
+        raise MachineError(
+            f"{name!r} cannot name a machine: give a --name of up to {NAME_MAX} small letters, "
+            "digits and dashes that ends in neither 'store' nor 'shim'"
+        )
+    try:
+        address = ipaddress.IPv4Address(machine.address)
+    except ValueError:
+        raise MachineError(f"--advertise takes an IPv4 address, not {machine.address!r}") from None
+    if address.is_loopback or address.is_unspecified or address.is_multicast:
+        raise MachineError(
+            f"other machines cannot reach {address}: --advertise an address of a shared network"
+        )
+    if machine.role not in roster.ROLES or names.dns_label_errors(machine.uid):
+        raise MachineError(f"{machine} is not a machine that this version of Podling knows")
+
+
+@contextlib.contextmanager
+def listening(machine: Machine, *, store: bool) -> Iterator[None]:
+    """Listen on the machine's ports: they are free, and others can try them. MachineError."""
+    with contextlib.ExitStack() as listeners:
+        for port in machine.ports(store=store):
+            try:
+                listeners.enter_context(socket.create_server((machine.address, port)))
+            except OSError as error:
+                if error.errno == errno.EADDRNOTAVAIL:
+                    raise MachineError(
+                        f"{machine.address} is not an address of this machine: --advertise one "
+                        "that `ip address` shows (behind NAT, the private one)"
+                    ) from None
+                raise MachineError(
+                    f"{machine.address}:{port} is in use: end the program or the other cluster "
+                    "that listens there"
+                ) from None
+        yield
+
+
+def on_machine(cluster: Cluster, machine: Machine, *, joined: bool) -> Cluster:
+    """The settings of `cluster` with the processes of `machine`."""
+    return dataclasses.replace(
+        cluster,
+        machine=MachineEntry(machine.name, machine.address, machine.uid, joined),
+        replicas=(machine.replica,) if machine.has_replica else (),
+        nodes=(addresses.machine_node(cluster, machine.node_name, machine.address),)
+        if machine.has_node
+        else (),
+        hollow_nodes=0 if joined else cluster.hollow_nodes,
+        established=False,
+    )
+
+
+def entry(cluster: Cluster) -> MachineEntry:
+    """Raises MachineError for a cluster of one machine."""
+    if cluster.machine is None:
+        raise MachineError(
+            "this cluster is on one machine; one that others can join is made with: "
+            "podling up --advertise ADDRESS"
+        )
+    return cluster.machine
+
+
+def check_shared_volumes(cluster: Cluster) -> None:
+    """Raises MachineError."""
+    if cluster.shared_volumes and not Path(cluster.shared_volumes).is_dir():
+        raise MachineError(
+            f"the cluster keeps shared volumes in {cluster.shared_volumes}: mount it here, too"
+        )
+
+
+def link_shared_volumes(layout: Layout, cluster: Cluster) -> None:
+    """Put the folder that all machines mount where the shared class has its volumes."""
+    check_shared_volumes(cluster)
+    link = layout.volumes / own_volumes.SHARED
+    if cluster.shared_volumes and not link.is_symlink():
+        link.parent.mkdir(exist_ok=True)
+        link.symlink_to(cluster.shared_volumes)
+
+
+def check_not_removed(layout: Layout, me: MachineEntry) -> None:
+    """Raise MachineError if it was, even while it was away. No answer is no objection."""
+    known = roster.load(layout)
+    for other in known.replicas:
+        with contextlib.suppress(ProbeError, OSError, ValueError):
+            ask = ApiProbe.of(layout).get_json
+            current = Roster.of(ask(other.address, addresses.API_PORT, roster.PATH, ASK_SECONDS))
+            if current.cluster_id == known.cluster_id:
+                known = current
+                break
+    if known.find(me.uid) is None:
+        raise MachineError(
+            f"{me.name} was removed from the cluster; to come back, run `podling down --purge` "
+            "and join with a new token"
+        )
+
+
+def check_served(ask: Asking, cluster: Cluster) -> None:
+    """Raise ProbeError until this machine's replica, or without one any, has a quorum."""
+    me = entry(cluster)
+    report = ask.get_json(me.address, addresses.AGENT_PORT, "/v1/report")
+    if report["store"] == "learner":
+        raise ProbeError("this replica is a learner, and catches up with the leader")
+    if not report["serving"] or (cluster.replicas and me.name not in report["serving"]):
+        raise ProbeError("no API server with a quorum answers: most replicas must be up")

@@ -1,0 +1,150 @@
+"""The machines of a cluster.
+
+The roster is one ConfigMap, so that names and addresses stay unique when machines join at once.
+Each machine keeps a copy in `machines.json`, by which it finds the replicas after a reboot.
+"""
+
+import dataclasses
+import json
+from dataclasses import dataclass
+from typing import Any, Self
+
+from podling.launcher import addresses
+from podling.launcher.cluster_file import Cluster, ReplicaEntry
+from podling.launcher.errors import LauncherError
+from podling.launcher.layout import Layout
+from podling.launcher.private_files import write_private
+
+NAMESPACE = "kube-system"
+CONFIG_MAP = "podling-machines"
+KEY = "machines.json"
+PATH = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{CONFIG_MAP}"
+ROLES = ("both", "replica", "node")
+
+
+class MachineError(LauncherError):
+    """Refused; the text is one line that says what to do."""
+
+
+class TryAgain(MachineError):
+    """Not possible at the moment; the text says what is being waited for."""
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """One machine, as the others know it."""
+
+    name: str
+    address: str
+    uid: str
+    """Distinguishes it from an earlier machine of the same name."""
+    role: str = "both"
+    member_id: int = 0
+    """Of its member of the store; 0 if it has none."""
+
+    @property
+    def has_replica(self) -> bool:
+        return self.role != "node"
+
+    @property
+    def has_node(self) -> bool:
+        return self.role != "replica"
+
+    @property
+    def node_name(self) -> str:
+        return f"node-{self.name}"
+
+    @property
+    def replica(self) -> ReplicaEntry:
+        ports = addresses.API_PORT, addresses.PEER_PORT, addresses.GRPC_PORT
+        return ReplicaEntry(f"replica-{self.name}", self.member_id, self.address, *ports)
+
+    def ports(self, *, store: bool) -> tuple[int, ...]:
+        """The TCP ports that other machines connect to; `store`: that of Raft, too."""
+        ports = [addresses.AGENT_PORT]
+        if self.has_replica:
+            ports += [addresses.API_PORT, addresses.GRPC_PORT]
+            ports += [addresses.PEER_PORT] if store else []
+        if self.has_node:
+            ports.append(addresses.KUBELET_PORT)
+        return tuple(ports)
+
+
+@dataclass(frozen=True, slots=True)
+class Roster:
+    """All machines, in the order in which they joined."""
+
+    cluster_id: int
+    machines: tuple[Machine, ...]
+
+    @classmethod
+    def decode(cls, text: str) -> Self:
+        """Fields that a later version added are ignored. Raises ValueError."""
+        try:
+            content = json.loads(text)
+            fields = [field.name for field in dataclasses.fields(Machine)]
+            machines = (Machine(*(each[name] for name in fields)) for each in content["machines"])
+            return cls(content["cluster_id"], tuple(machines))
+        except (KeyError, TypeError) as error:
+            raise ValueError(f"not a list of machines: {error!r}") from None
+
+    @classmethod
+    def of(cls, config_map: Any) -> Self:
+        """Raises ValueError."""
+        return cls.decode((config_map.get("data") or {}).get(KEY, ""))
+
+    def encode(self) -> str:
+        return json.dumps(dataclasses.asdict(self), indent=2)
+
+    @property
+    def replicas(self) -> tuple[Machine, ...]:
+        return tuple(each for each in self.machines if each.has_replica)
+
+    def find(self, uid: str) -> Machine | None:
+        return next((each for each in self.machines if each.uid == uid), None)
+
+    def named(self, name: str) -> Machine:
+        """Raises MachineError."""
+        for each in self.machines:
+            if each.name == name:
+                return each
+        known = ", ".join(each.name for each in self.machines)
+        raise MachineError(f"the cluster has no machine {name!r}; it has: {known}")
+
+    def without(self, machine: Machine) -> "Roster":
+        return Roster(self.cluster_id, tuple(m for m in self.machines if m.uid != machine.uid))
+
+    def with_machine(self, machine: Machine) -> "Roster":
+        """Raises MachineError if another one has its name or address."""
+        others = self.without(machine).machines
+        for other in others:
+            remove = f"if this one replaces it, first run: podling machine remove {other.name}"
+            if other.address == machine.address:
+                raise MachineError(f"{other.address} has joined already, as {other.name}; {remove}")
+            if other.name == machine.name:
+                raise MachineError(
+                    f"the machine at {other.address} is called {other.name}, too: "
+                    f"choose another --name, or {remove}"
+                )
+        return Roster(self.cluster_id, (*others, machine))
+
+
+def load(layout: Layout) -> Roster:
+    """This machine's copy. Raises MachineError."""
+    try:
+        return Roster.decode(layout.roster.read_text())
+    except (OSError, ValueError) as error:
+        raise MachineError(
+            f"cannot read {layout.roster} ({error}): copy it from another machine of the cluster"
+        ) from None
+
+
+def save(roster: Roster, layout: Layout) -> None:
+    write_private(layout.roster, roster.encode(), durable=True)
+
+
+def all_replicas(layout: Layout, cluster: Cluster) -> tuple[ReplicaEntry, ...]:
+    """Of the whole cluster, be it one machine or several. Raises MachineError."""
+    if cluster.machine is None:
+        return cluster.replicas
+    return tuple(each.replica for each in load(layout).replicas)

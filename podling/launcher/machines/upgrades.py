@@ -1,0 +1,72 @@
+"""In which order machines are upgraded, and what each step would break. Pure.
+
+Replicas go first, so that no kubelet is newer than an API server (Kubernetes' version skew policy);
+of them the leader last, so that leadership moves once. The store's cluster version follows by
+itself when the last replica is new (`docs/decisions/0007`).
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from podling.launcher.machines.diagnosis import MachineState
+from podling.launcher.machines.messages import version_skew
+
+
+@dataclass(frozen=True, slots=True)
+class Release:
+    """What to upgrade to."""
+
+    version: str
+    shim_protocol: int
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The restart of one machine."""
+
+    state: MachineState
+    restarts_pods: bool
+    effects: tuple[str, ...]
+    """What users will notice."""
+    obstacles: tuple[str, ...]
+    """Why it should not be done now."""
+
+
+def plan(states: list[MachineState], release: Release) -> list[Step]:
+    """A step for each machine that is not known to run `release`."""
+    old = [each for each in states if not each.report or each.report.version != release.version]
+    old.sort(
+        key=lambda s: (not s.machine.has_replica, bool(s.report and s.report.store == "leader"))
+    )
+    return [step(each, states, release) for each in old]
+
+
+def step(state: MachineState, states: list[MachineState], release: Release) -> Step:
+    machine, report = state.machine, state.report
+    restarts_pods = report is not None and report.shim_protocol != release.shim_protocol
+    effects = []
+    if machine.has_replica and sum(each.machine.has_replica for each in states) < 3:
+        effects.append("the API pauses, as there are fewer than three replicas")
+    if machine.has_node:
+        pods = "its pods restart" if restarts_pods else "its pods keep running"
+        effects.append(f"{pods}; connections through its proxy are cut")
+    return Step(state, restarts_pods, tuple(effects), tuple(_obstacles(state, states, release)))
+
+
+def _obstacles(state: MachineState, states: list[MachineState], release: Release) -> Iterator[str]:
+    if state.report is None:
+        yield f"{state.machine.name} does not answer"
+        return
+    if version_skew(state.report.version, release.version) < 0:
+        yield f"{release.version} is older than {state.report.version}, and may not read its data"
+    for other in states:
+        name = other.machine.name
+        skew = version_skew(other.report.version, release.version) if other.report else 0
+        if skew > 1:
+            yield f"{name} is more than one minor version behind: upgrade one minor at a time"
+        if other is state or not other.machine.has_replica:
+            continue
+        if state.machine.has_replica and name not in state.report.serving:
+            yield f"the replica on {name} does not serve, so the quorum could be lost"
+        elif not state.machine.has_replica and skew > 0:
+            yield f"the replica on {name} must be upgraded first"

@@ -1,0 +1,63 @@
+"""The agent of a machine in a cluster that has several (`podling.launcher.machines.agent`)."""
+
+import contextlib
+import socket
+
+import grpc.aio
+
+from podling.aiokit import components
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.components import Component, Stop
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransport
+from podling.launcher import addresses, tls
+from podling.launcher.cluster_file import AGENT, Cluster
+from podling.launcher.layout import ADMIN, Layout
+from podling.launcher.machines import membership
+from podling.launcher.machines.agent import agent_client
+from podling.launcher.machines.agent.agent_server import AgentServer
+from podling.launcher.machines.agent.forwarder import Forwarder
+from podling.launcher.machines.agent.lifecycle import Lifecycle
+from podling.launcher.machines.agent.registrar import Registrar
+from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
+from podling.launcher.machines.agent.reporter import Reporter
+from podling.launcher.machines.agent.store_members import CHANNEL_OPTIONS, StoreMembers
+
+REQUEST_SECONDS = 10.0
+
+
+def run(layout: Layout, cluster: Cluster, _name: str, listener: int | None) -> int:
+    """Run until it is signalled to stop; `listener` is that of the local API address."""
+    api = addresses.listen(cluster) if listener is None else socket.socket(fileno=listener)
+    return components.run_process(_serve(layout, cluster, api))
+
+
+async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
+    stop, clock, address = Stop(), system_wall_clock, membership.entry(cluster).address
+    async with contextlib.AsyncExitStack() as stack:
+        session = await stack.enter_async_context(agent_client.session(layout, AGENT))
+        monitor = ReplicaMonitor(layout, session, stop.fail)
+        store = registrar = None
+        for replica in cluster.stores:
+            target = f"unix:{layout.socket(replica.etcd_socket)}"
+            channel = grpc.aio.insecure_channel(target, CHANNEL_OPTIONS)
+            stack.push_async_callback(channel.close)
+            store = StoreMembers(channel)
+        for replica in cluster.replicas:
+            transport = HttpTransport([replica.api_url], tls.client_context(layout, ADMIN))
+            stack.push_async_callback(transport.close)
+            client = Client(
+                transport, user_agent="podling-machine", request_timeout=REQUEST_SECONDS
+            )
+            registrar = Registrar(layout, cluster, client, monitor, store, clock, stop.fail)
+        reporter = Reporter(layout, cluster, session, monitor, store, clock)
+        watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
+        parts: list[Component] = [
+            monitor,
+            Forwarder(api, address, monitor),
+            Forwarder(watches, address, monitor),
+            *([] if registrar is None else [registrar]),
+            AgentServer(layout, address, reporter, registrar),
+            Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
+        ]
+        return await components.run(parts, stop)

@@ -1,0 +1,34 @@
+"""docs/MACHINES.md, word for word."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.machines.lan import USER, Lan
+
+GUIDE = (Path(__file__).parents[2] / "docs" / "MACHINES.md").read_text()
+
+
+@pytest.mark.parametrize(
+    ("section", "lan"),
+    [
+        ("Three machines", 0),
+        ("Two machines", USER),
+        pytest.param("Three machines", USER, marks=pytest.mark.slow),
+        pytest.param("Two machines", 0, marks=pytest.mark.slow),
+    ],
+    indirect=["lan"],
+)
+def test_the_guide_works_as_written(section: str, lan: Lan) -> None:
+    text = GUIDE.split(f"\n## {section}\n")[1].split("\n## ")[0]
+    token = printed = ""
+    for line in "".join(re.findall(r"```console\n(.*?)```", text, re.DOTALL)).splitlines():
+        if prompt := re.fullmatch(r"vm(\d)\$ (.*)", line):
+            printed = lan[int(prompt[1])](prompt[2].replace("TOKEN", token))
+            token = [token, *re.findall(r"--token (\S+)", printed)][-1]
+        else:
+            assert line in printed
+
+    lan[2].wait_until_well()
+    assert len(lan[2].status()["machines"]) == {"Two": 2, "Three": 3}[section.split()[0]]

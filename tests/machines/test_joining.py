@@ -1,0 +1,134 @@
+"""What cannot work is refused in one line, and leaves the cluster as it was."""
+
+import ssl
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+
+from podling.aiokit.clock import system_wall_clock
+from podling.launcher.addresses import AGENT_PORT
+from podling.launcher.api_probe import ApiProbe, ProbeError
+from podling.launcher.machines import joining, roster
+from podling.launcher.machines.roster import MachineError
+from podling.launcher.machines.tokens import Token
+from podling.launcher.waiting import Deadline
+from tests.e2e.waiting import eventually
+from tests.machines.lan import Lan, Machine
+
+slow = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def two(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lan]:
+    """vm1 with a replica, and vm2 as a node."""
+    with closing(Lan(tmp_path_factory.mktemp("two"))) as lan:
+        lan.cluster("node")
+        yield lan
+
+
+@pytest.fixture(scope="module")
+def token(two: Lan) -> str:
+    return two[1]("podling token create").split()[-1]
+
+
+@pytest.fixture
+def newcomer(two: Lan) -> Iterator[Machine]:
+    yield two[3]
+    two[3].power_off()
+    two[3].boot()
+    assert [each.name for each in roster.load(two[1].layout).machines] == ["vm1", "vm2"]
+    assert not two[3].layout.cluster_file.exists()
+
+
+JOIN = "podling join 192.168.77.1 --token {id}.{secret}.{pin}"
+NAT = (
+    "ip address add 192.168.77.9 dev eth0; iptables -t nat -A POSTROUTING -j SNAT --to 192.168.77.9"
+)
+
+
+@pytest.mark.parametrize(
+    ("line", "error"),
+    [
+        (JOIN.replace("{secret}", "x" * 16), "the token is wrong"),
+        (JOIN.replace("{pin}", "0" * 32), "not for the cluster at 192.168.77.1"),
+        (JOIN.replace("192.168.77.1", "192.0.2.1"), "cannot reach 192.0.2.1"),
+        (JOIN.replace("77.1", "77.2"), "is only a node"),
+        (f"{JOIN} --name vm2", "is called vm2, too"),
+        (f"{JOIN} --advertise 192.168.77.1", "not an address of this machine"),
+        (f"iptables -A INPUT -p tcp --dport 2380 -j REJECT; {JOIN}", "port 2380 of this machine"),
+        (f"iptables -A OUTPUT -p tcp --dport 10250 -j REJECT; {JOIN}", "port 10250 of vm1"),
+        (f"{NAT}; {JOIN}", "without NAT"),
+        (f"mkdir -p other/data/replica-1; {JOIN} --dir other", "the data of another cluster"),
+        pytest.param(JOIN.replace("77.1", "77.99"), "TCP port 6445 is open", marks=slow),
+        pytest.param(
+            f"iptables -A INPUT -m length --length 1451:65535 -j DROP; {JOIN}", "MTU", marks=slow
+        ),
+        ("podling up --advertise 127.0.0.1", "other machines cannot reach"),
+        ("podling up --advertise 192.168.77.3 --replicas 3", "one replica"),
+    ],
+)
+def test_what_cannot_work_is_refused(newcomer: Machine, token: str, line: str, error: str) -> None:
+    parts = dict(zip(("id", "secret", "pin"), token.split("."), strict=True))
+    assert error in newcomer.refuses(line.format(**parts))
+
+
+@pytest.mark.parametrize(("offset", "word"), [(3600, "ahead of"), (-3600, "behind")])
+def test_a_clock_that_is_off_is_refused(
+    newcomer: Machine, token: str, offset: int, word: str
+) -> None:
+    spec = joining.JoinSpec("192.168.77.1", Token.parse(token), "vm3", "both")
+    newcomer.layout.create()
+    with pytest.raises(MachineError, match=word):
+        newcomer.call(
+            joining.join,
+            newcomer.layout,
+            spec,
+            lambda: system_wall_clock() + offset,
+            Deadline(60),
+            print,
+        )
+
+
+def test_a_revoked_token_is_refused(two: Lan, newcomer: Machine) -> None:
+    join = two[1]("podling token create").strip()
+    two[1](f"podling token revoke {join.split()[-1]}")
+    assert "revoked" in newcomer.refuses(join)
+
+
+def test_a_machine_joins_once(two: Lan, token: str) -> None:
+    join = f"podling join 192.168.77.1 --token {token}"
+    assert "start it with: podling up" in two[2].refuses(join)
+    assert "is in use" in two[2].refuses(f"{join} --dir again")
+
+
+def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:
+    assert not two[2].layout.key("ca").exists()
+    assert "Forbidden" in two[2].run("podling kubectl get secrets -A").stdout
+    assert "only a node" in two[2].refuses("podling token create")
+    node = ApiProbe.of(two[2].layout)
+    stranger = ApiProbe(ssl.create_default_context(cafile=two[2].layout.certificate("ca")))
+    for probe, method, path in [
+        (node, "DELETE", "/v1/machines/vm1"),
+        (node, "DELETE", "/v1/volumes"),
+        (stranger, "GET", "/v1/report"),
+        (stranger, "POST", "/v1/certificates"),
+    ]:
+        with pytest.raises(ProbeError, match="403"):
+            two[2].call(probe.send, method, two[1].address, AGENT_PORT, path, b"{}", 30)
+
+
+def test_a_machine_that_is_removed_stops_and_its_token_is_spent(
+    two: Lan, newcomer: Machine
+) -> None:
+    join = two[1]("podling token create --nodes-only").strip()
+    newcomer(join)
+
+    two[1]("podling machine remove vm3")
+
+    processes = "cat /proc/[0-9]*/cmdline"
+    eventually(lambda: ".podling" not in newcomer.run(processes).stdout, 90, lambda: "vm3 to stop")
+    assert "was removed" in newcomer.refuses("podling up")
+    assert "node-vm3" not in two[1]("podling kubectl get nodes")
+    newcomer("podling down --purge")
+    assert "used up" in newcomer.refuses(join)

@@ -1,0 +1,90 @@
+"""Certificates, volumes and backups, where machines share nothing."""
+
+import shutil
+
+import pytest
+
+from podling.aiokit.clock import system_wall_clock
+from podling.launcher import certificates, cluster_file, credentials
+from podling.launcher.machines import roster
+from tests.e2e.waiting import eventually
+from tests.machines.lan import Lan, join_line
+
+pytestmark = pytest.mark.slow
+DAY = 24 * 3600
+
+
+def test_certificates_rotate_by_themselves(lan: Lan) -> None:
+    machines = lan.cluster("node")
+    first, now = machines[0].layout, system_wall_clock()
+    long_ago = credentials.authority(
+        first, cluster_file.load(first.cluster_file), lambda: now - 300 * DAY
+    )
+    for machine in reversed(machines):
+        layout = machine.layout
+        machine("podling down")
+        identities = credentials.machine_identities(roster.load(first).named(machine.name))
+        for name, subject in identities.items():
+            long_ago.issue(subject, layout.certificate(name), layout.key(name))
+
+        machine("podling up")
+
+        log = layout.log("machine")
+        eventually(
+            lambda m=machine, log=log: f"{m.name} runs" in log.read_text(), 120, log.read_text
+        )
+        for name in identities:
+            assert certificates.validity(layout.certificate(name))[1] > now + 360 * DAY
+        machine.wait_until_well()
+
+
+def test_a_volume_is_on_the_machine_of_its_pod(lan: Lan) -> None:
+    first, second = lan.cluster("node")
+    size = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+    container = {
+        "name": "c",
+        "image": "none",
+        "command": ["sh", "-c", "echo kept | tee /data/file"],
+    }
+    pod = {
+        "nodeSelector": {"kubernetes.io/hostname": "node-vm2"},
+        "restartPolicy": "Never",
+        "containers": [container | {"volumeMounts": [{"name": "v", "mountPath": "/data"}]}],
+        "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "local"}}],
+    }
+    first.apply(
+        *(
+            {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+            for kind, name, spec in (
+                ("PersistentVolumeClaim", "local", size),
+                ("PersistentVolumeClaim", "shared", size | {"storageClassName": "podling-shared"}),
+                ("Pod", "writer", pod),
+            )
+        )
+    )
+    first("podling kubectl wait pod/writer --for=jsonpath={.status.phase}=Succeeded --timeout=90s")
+
+    (file,) = second.layout.volumes.rglob("file")
+    assert first("podling kubectl logs writer") == file.read_text() == "kept\n"
+    assert "share no folder" in first("podling kubectl describe pvc shared")
+    first("podling kubectl delete pod/writer pvc/local")
+    eventually(lambda: not file.parent.exists(), 60, lambda: "the volume to be removed")
+
+
+def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
+    (old,) = lan.cluster()
+    address = "-o jsonpath={.spec.clusterIP}"
+    before = old(f"podling kubectl create service clusterip kept --tcp 8080 {address}")
+    old("podling backup saved")
+    old.power_off()
+    shutil.copy(old.home / "saved", lan[2].home)
+
+    lan[3](join_line(lan[2](f"podling up --advertise {lan[2].address} --restore saved")))
+
+    lan[3].wait_until_well()
+    (lan[4].home / "config").write_text(lan[3]("podling kubeconfig"))
+    for context in ("replica-vm2", "replica-vm3"):
+        assert (
+            lan[4](f"kubectl --kubeconfig config --context {context} get svc kept {address}")
+            == before
+        )
