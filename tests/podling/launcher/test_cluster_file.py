@@ -68,7 +68,7 @@ def test_a_bad_file_is_refused_with_what_to_do(tmp_path: Path, content: str, sai
         ("network: 127.23.0.0/16", "network: bogus", "'bogus'"),
         ("network: 127.23.0.0/16", "network: 127.23.0.0/30", "too small"),
         ("api_address: 127.23.0.1", "api_address: here", "'here'"),
-        ("timings: local", "timings: slow", "timings 'slow' are none of local, upstream"),
+        ("timings: local", "timings: slow", "timings 'slow' are none of local, machines"),
         ("name: replica-1", "name: ../../x", "'../../x' cannot be a name"),
         ("name: replica-1", "name: node-1", "'node-1' cannot be a name"),
         ("peer_port: 2380", "", "is damaged"),
