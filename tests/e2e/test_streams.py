@@ -137,10 +137,10 @@ def test_run_with_input_and_with_a_terminal(kubectl: Kubectl) -> None:
 def test_a_killed_client_leaves_nothing_behind(kubectl: Kubectl) -> None:
     with kubectl.start("exec", "web", "--", "sh", "-c", "echo $$; exec sleep 600") as running:
         assert running.stdout is not None
-        pid = int(running.stdout.readline())
-        assert Path(f"/proc/{pid}").exists()
+        exists = ("exec", "web", "--", "test", "-e", f"/proc/{int(running.stdout.readline())}")
+        assert kubectl(*exists).returncode == 0
         running.kill()
-    eventually(lambda: not Path(f"/proc/{pid}").exists(), 60, lambda: "the command to be gone")
+    eventually(lambda: kubectl(*exists).returncode == 1, 60, lambda: "the command to be gone")
 
 
 @pytest.mark.parametrize("program", [OFFICIAL, KR8S], ids=["official", "kr8s"])
