@@ -25,6 +25,8 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import Aut
 from podling.controlplane.controllers.batch.cronjob import CronJobController
 from podling.controlplane.controllers.batch.job import JobController
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.devices.claim_release import ClaimReleaseController
+from podling.controlplane.controllers.devices.pod_claims import PodClaimsController
 from podling.controlplane.controllers.housekeeping.garbage import GarbageCollector
 from podling.controlplane.controllers.housekeeping.namespace import NamespaceController
 from podling.controlplane.controllers.housekeeping.namespace_contents import (
@@ -192,6 +194,8 @@ class ControllerManager:
             VolumeReclaimController(named("persistentvolume-controller"), workers),
             VolumeResizer(named("volume_expand"), workers),
             EphemeralVolumeController(named("ephemeral_volume"), workers),
+            PodClaimsController(named("resource_claim"), workers),
+            ClaimReleaseController(context, workers),
             *self._volume_controllers(),
             *self._identity_controllers(),
             *self._cloud_controllers(),

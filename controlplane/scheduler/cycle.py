@@ -26,6 +26,8 @@ class Cycle:
         self.profile = profile
         self.rejection: Rejection | None = None
         """Why the pod has to wait, whatever the node."""
+        self.spans_nodes = False
+        """Whether what is said of one node depends on the pods of others."""
         self._filters: list[tuple[Plugin[Any], Any]] = []
         self._scores: list[tuple[int, Plugin[Any], Any]] = []
         for enabled in profile.plugins:
@@ -33,10 +35,13 @@ class Cycle:
             try:
                 state = plugin.prepare(pod, snapshot)
             except PodRejected as error:
+                if not enabled.filters:
+                    continue
                 self.rejection = Rejection(plugin, (str(error),))
                 return
             if state is None:
                 continue
+            self.spans_nodes |= plugin.spans_nodes(state)
             if enabled.filters and plugin.can_filter:
                 self._filters.append((plugin, state))
             if enabled.weight:
@@ -61,7 +66,7 @@ class Cycle:
 
     def replacing(self, node: NodeInfo) -> "Cycle":
         """As it would be if the node of that name were so."""
-        if node.affine or any(plugin.across_nodes for plugin, _ in self._filters):
+        if self.spans_nodes or any(pod.affinity.apart for pod in node.pods.values()):
             return Cycle(self.pod, self.snapshot.replacing(node), self.profile)
         return self
 

@@ -7,14 +7,16 @@ will do.
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from podling.controlplane.scheduler.cycle import Cycle
 from podling.controlplane.scheduler.node_info import NodeInfo
+from podling.controlplane.scheduler.plugins.node_affinity import NodeAffinity
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.profiles import Profile
 from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.kube.objects import label_selectors
 
 if TYPE_CHECKING:
     from random import Random
@@ -29,6 +31,8 @@ class Placement:
     node_name: str
     feasible: int
     """How many nodes would have done, as far as they were tried."""
+    as_good: Sequence[NodeInfo] = field(default=(), compare=False)
+    """The other nodes with the highest score."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,15 +55,16 @@ def decide(
         [why] = cycle.rejection.reasons
         message = f"0/{len(snapshot.nodes)} nodes are available: {why}."
         return Unschedulable(message, frozenset((cycle.rejection.plugin.name,)))
-    nominated = _nominated(cycle)
-    if nominated is not None:
-        return Placement(nominated.facts.name, 1)
+    likely = snapshot.by_name.get(pod.nominated_node or _required_node(pod, profile))
+    if likely is not None and cycle.filter_promised(likely) is None:
+        return Placement(likely.facts.name, 1)
     enough = profile.feasible_nodes_to_find(len(snapshot.nodes))
     reasons: Counter[str] = Counter()
     rejected_by: set[str] = set()
     feasible: list[NodeInfo] = []
+    check = cycle.filter_promised if snapshot.nominated else cycle.filter
     for node in _from_anywhere(snapshot.nodes, enough, rng):
-        rejection = cycle.filter_promised(node)
+        rejection = check(node)
         if rejection is not None:
             reasons.update(rejection.reasons)
             rejected_by.add(rejection.plugin.name)
@@ -69,36 +74,29 @@ def decide(
             break
     if not feasible:
         return Unschedulable(_message(len(snapshot.nodes), reasons), frozenset(rejected_by))
-    return Placement(_best(cycle, feasible, rng).facts.name, len(feasible))
+    best = _best(cycle, feasible)
+    chosen = best.pop(rng.randrange(len(best)))
+    return Placement(chosen.facts.name, len(feasible), best)
 
 
-def _nominated(cycle: Cycle) -> NodeInfo | None:
-    """The node where room was made for the pod, if it may have it by now."""
-    name = cycle.pod.nominated_node
-    if not name:
-        return None
-    return next(
-        (
-            node
-            for node in cycle.snapshot.nodes
-            if node.facts.name == name and cycle.filter_promised(node) is None
-        ),
-        None,
-    )
+def _required_node(pod: PodInfo, profile: Profile) -> str:
+    """The one node that the pod's affinity names, as that of a DaemonSet does; else empty."""
+    if pod.nodes.terms and len(pod.nodes.terms) == 1 and profile.filters_by(NodeAffinity.name):
+        for requirement in pod.nodes.terms[0].fields.requirements:
+            if requirement.operator == label_selectors.IN and len(requirement.values) == 1:
+                return next(iter(requirement.values))
+    return ""
 
 
 def _from_anywhere(nodes: Sequence[NodeInfo], enough: int, rng: "Random") -> Iterator[NodeInfo]:
     start = rng.randrange(len(nodes)) if len(nodes) > enough else 0
-    for index in range(start, start + len(nodes)):
-        yield nodes[index % len(nodes)]
+    return map(nodes.__getitem__, range(start - len(nodes), start))
 
 
-def _best(cycle: Cycle, nodes: Sequence[NodeInfo], rng: "Random") -> NodeInfo:
-    if len(nodes) == 1:
-        return nodes[0]
+def _best(cycle: Cycle, nodes: Sequence[NodeInfo]) -> list[NodeInfo]:
     totals = cycle.score(nodes)
     best = max(totals)
-    return rng.choice([node for node, total in zip(nodes, totals, strict=True) if total == best])
+    return [node for node, total in zip(nodes, totals, strict=True) if total == best]
 
 
 def _message(nodes: int, reasons: Counter[str]) -> str:

@@ -54,8 +54,6 @@ class NodeInfo:
     host_ports: list[HostPort] = field(default_factory=list)
     groups: Counter[object] = field(default_factory=Counter)
     """How many pods of each group run here."""
-    affine: set[str] = field(default_factory=set)
-    """Keys of the pods here that say which others should be near or far."""
 
     def add(self, pod: PodInfo) -> None:
         self.pods[pod.key] = pod
@@ -65,8 +63,6 @@ class NodeInfo:
         self.host_ports += pod.host_ports
         if pod.group is not None:
             self.groups[pod.group] += 1
-        if any(pod.affinity):
-            self.affine.add(pod.key)
 
     def without(self, keys: Iterable[str]) -> "NodeInfo":
         """A copy that lacks these pods."""
@@ -79,7 +75,6 @@ class NodeInfo:
 
     def remove(self, key: str) -> None:
         pod = self.pods.pop(key)
-        self.affine.discard(key)
         self.requested.subtract(pod.requests)
         self.assumed_cpu -= pod.assumed_cpu
         self.assumed_memory -= pod.assumed_memory

@@ -145,7 +145,8 @@ class PendingPods:
             pod = self._pods.get(key)
             if pod is not None and pod.place is Place.BACKOFF and pod.number == number:
                 self._activate(key, pod)
-        for key, pod in tuple(self._unschedulable.items()):
+        while self._unschedulable:
+            key, pod = next(iter(self._unschedulable.items()))
             if pod.since + self._config.flush_after > now:
                 break  # In the order in which they became unschedulable.
             self._wake(key, pod, now)

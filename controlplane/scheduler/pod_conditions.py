@@ -9,7 +9,7 @@ from podling.kube.client.client import STRATEGIC_MERGE_PATCH, Client
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import conditions, meta, timestamps
-from podling.kube.objects.errors import Conflict, NotFound
+from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 
 POD_SCHEDULED: Final = "PodScheduled"
@@ -53,6 +53,8 @@ class PodConditions:
         patch = plan_patch(pod, *verdict, self._wall_clock())
         if patch is None:
             return DONE
+        # Not over the condition that a binding has written meanwhile.
+        patch["metadata"]["resourceVersion"] = meta.resource_version(pod)
         namespace, name = meta.split_key(key)
         try:
             await self._client.patch(
@@ -63,8 +65,7 @@ class PodConditions:
                 content_type=STRATEGIC_MERGE_PATCH,
                 subresource="status",
             )
-        except (NotFound, Conflict):
-            # It is gone, or another one of its name is there; nothing to be said about it.
+        except NotFound:
             self.forget(key)
         return DONE
 

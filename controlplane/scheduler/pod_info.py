@@ -4,10 +4,18 @@ A pod whose terms cannot be parsed is unschedulable, and still counts where it r
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
+from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
-from podling.kube.objects import label_selectors, meta, quantity, volumes
+from podling.kube.objects import (
+    label_selectors,
+    meta,
+    pod_resources,
+    quantity,
+    resource_claims,
+    volumes,
+)
 from podling.kube.objects.label_selectors import LabelSelector, Requirement, SelectorError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import (
@@ -65,19 +73,34 @@ class SpreadConstraint(NamedTuple):
     honors_taints: bool = False
     """Whether nodes count only if the pod tolerates their taints."""
 
+    @classmethod
+    def of(cls, item: Mapping[str, Any], selector: LabelSelector | None) -> "SpreadConstraint":
+        """Read a TopologySpreadConstraint."""
+        return cls(
+            item.get("topologyKey", ""),
+            item.get("maxSkew", 1),
+            item.get("whenUnsatisfiable", "DoNotSchedule") == "DoNotSchedule",
+            selector,
+            item.get("minDomains") or 1,
+            item.get("nodeAffinityPolicy") != "Ignore",
+            item.get("nodeTaintsPolicy") == "Honor",
+        )
+
 
 class PodTerm(NamedTuple):
     """Other pods, and how near is near: on nodes with the same value of a label."""
 
     topology_key: str
     selector: LabelSelector
-    namespaces: frozenset[str] | None
-    """None: of all namespaces."""
+    namespaces: frozenset[str]
+    namespace_selector: LabelSelector
+    """Further namespaces, by their labels."""
 
     def matches(self, other: "PodInfo") -> bool:
-        if self.namespaces is not None and other.namespace not in self.namespaces:
-            return False
-        return self.selector.matches(other.labels)
+        return (
+            other.namespace in self.namespaces
+            or self.namespace_selector.matches(other.namespace_labels)
+        ) and self.selector.matches(other.labels)
 
 
 class PodAffinity(NamedTuple):
@@ -91,19 +114,24 @@ class PodAffinity(NamedTuple):
 
 
 class PodClaim(NamedTuple):
-    """A PersistentVolumeClaim that the pod names, or that is made for it alone."""
+    """A claim that the pod names, or that is created for it alone."""
 
     name: str
+    """Empty for a ResourceClaim that has not been created yet."""
     ephemeral: bool
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class PodInfo:
-    """One pod in one state; equal if nothing changed that matters here."""
+    """One pod in one state; equal if nothing changed that matters for where pods fit.
+
+    It is never changed, but not frozen: that would make it four times as slow to create.
+    """
 
     key: str
     uid: str
     namespace: str
+    namespace_labels: Mapping[str, str]
     labels: Mapping[str, str]
     node_name: str
     """Where it is bound to; empty if it waits."""
@@ -122,6 +150,8 @@ class PodInfo:
     spread: tuple[SpreadConstraint, ...]
     affinity: PodAffinity
     claims: tuple[PodClaim, ...]
+    """PersistentVolumeClaims."""
+    resource_claims: tuple[PodClaim, ...]
     images: tuple[str, ...]
     """With their tags."""
     unreadable: str
@@ -139,32 +169,55 @@ class PodInfo:
     scheduler_name: str
     preempts: bool
     """Whether pods of lower priority may go for it."""
-    started: str
-    """When it began to run, as the API writes times; empty before."""
     deleting: bool
+    started: str = field(compare=False)
+    """When it began to run, as the API writes times; empty before."""
     nominated_node: str = field(default="", compare=False)
     """Where room is being made for it."""
 
+    @property
+    def claim_keys(self) -> list[str]:
+        return [meta.join_key(self.namespace, claim.name) for claim in self.claims]
 
-def pod_info(pod: Object) -> PodInfo:
+    @property
+    def signature(self) -> object:
+        """Equal for pods that every plug-in treats alike; None for one that is like no other."""
+        unique = self.claims or self.resource_claims or self.nominated_node
+        return None if unique else _all_but_identity(self)
+
+    @property
+    def reference(self) -> Object:
+        """As much of the pod as an Event about it needs."""
+        name = meta.split_key(self.key)[1]
+        metadata = {"name": name, "namespace": self.namespace, "uid": self.uid}
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
+
+
+_all_but_identity = attrgetter(
+    *(each.name for each in fields(PodInfo) if each.name not in ("key", "uid"))
+)
+
+
+def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> PodInfo:
     """Raises ValueError or KeyError for a pod that no API server would have accepted."""
     spec = pod["spec"]
     phase = (pod.get("status") or {}).get("phase", "")
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
-    cpu, memory = _assumed(spec)
+    requests = _requests(pod)
     node_name = spec.get("nodeName") or ""
     finished = phase in ("Succeeded", "Failed")
     return PodInfo(
         key=meta.key(pod),
         uid=meta.uid(pod),
         namespace=meta.namespace(pod),
+        namespace_labels=namespace_labels or {},
         labels=meta.labels(pod),
         node_name=node_name,
         priority=spec.get("priority") or 0,
-        requests=_requests(spec),
-        assumed_cpu=cpu,
-        assumed_memory=memory,
+        requests=requests,
+        assumed_cpu=_assumed(spec, requests, "cpu", ASSUMED_CPU),
+        assumed_memory=_assumed(spec, requests, "memory", ASSUMED_MEMORY),
         host_ports=tuple(_host_ports(spec)),
         nodes=node_selection(spec),
         preferred_terms=tuple(
@@ -174,6 +227,10 @@ def pod_info(pod: Object) -> PodInfo:
         spread=tuple(_spread(item, pod) for item in spec.get("topologySpreadConstraints") or ()),
         affinity=_pod_affinity(spec.get("affinity") or {}, pod),
         claims=tuple(_claims(pod)),
+        resource_claims=tuple(
+            PodClaim(name, not entry.get("resourceClaimName"))
+            for entry, name in resource_claims.claims_of(pod)
+        ),
         images=tuple(_images(spec)),
         unreadable=_unreadable(spec),
         group=_group(pod),
@@ -200,57 +257,22 @@ def _images(spec: Mapping[str, Any]) -> Iterator[str]:
             yield image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 
-def _requests(spec: Mapping[str, Any]) -> dict[str, int]:
-    """The most that the pod needs at any time (the page "Sidecar Containers", resource sharing).
-
-    Initialisation containers run one after another, each beside the sidecars started before it;
-    then all containers run beside all sidecars.
-    """
-    sidecars: dict[str, int] = {}
-    peak: dict[str, int] = {}
-    for container in spec.get("initContainers") or ():
-        amounts = _amounts(container)
-        _raise_to(peak, _sum(sidecars, amounts))
-        if container.get("restartPolicy") == "Always":
-            sidecars = _sum(sidecars, amounts)
-    running = sidecars
-    for container in spec["containers"]:
-        running = _sum(running, _amounts(container))
-    _raise_to(peak, running)
-    overhead = {name: quantity.parse(text).nanos for name, text in _items(spec.get("overhead"))}
-    return _sum(peak, overhead)
+def _requests(pod: Object) -> Resources:
+    charged = pod_resources.charged(pod, pod_resources.REQUESTS)
+    return {name: amount.nanos for name, amount in charged.items()}
 
 
-def _amounts(container: Mapping[str, Any]) -> dict[str, int]:
-    """Requests; a limit stands for a request that is missing."""
-    resources = container.get("resources") or {}
-    merged = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
-    return {name: quantity.parse(text).nanos for name, text in merged.items()}
+def _assumed(spec: Mapping[str, Any], requests: Resources, name: str, default: int) -> int:
+    def is_silent(owner: Mapping[str, Any]) -> bool:
+        return name not in ((owner.get("resources") or {}).get("requests") or ())
 
-
-def _items(mapping: Mapping[str, Any] | None) -> Iterable[tuple[str, Any]]:
-    return (mapping or {}).items()
-
-
-def _sum(one: Resources, other: Resources) -> dict[str, int]:
-    return {name: one.get(name, 0) + other.get(name, 0) for name in one.keys() | other.keys()}
-
-
-def _raise_to(peak: dict[str, int], amounts: Resources) -> None:
-    for name, amount in amounts.items():
-        peak[name] = max(peak.get(name, 0), amount)
-
-
-def _assumed(spec: Mapping[str, Any]) -> tuple[int, int]:
-    amounts = [_amounts(container) for container in spec["containers"]]
-    return (
-        sum(each.get("cpu", ASSUMED_CPU) for each in amounts),
-        sum(each.get("memory", ASSUMED_MEMORY) for each in amounts),
-    )
+    silent = sum(map(is_silent, spec["containers"])) if is_silent(spec) else 0
+    return requests.get(name, 0) + silent * default
 
 
 def _host_ports(spec: Mapping[str, Any]) -> Iterable[HostPort]:
-    for container in spec["containers"]:
+    sidecars = filter(pod_resources.is_sidecar, spec.get("initContainers") or ())
+    for container in (*sidecars, *spec["containers"]):
         for port in container.get("ports") or ():
             if port.get("hostPort"):
                 yield HostPort(
@@ -259,15 +281,7 @@ def _host_ports(spec: Mapping[str, Any]) -> Iterable[HostPort]:
 
 
 def _spread(item: Mapping[str, Any], pod: Object) -> SpreadConstraint:
-    return SpreadConstraint(
-        item.get("topologyKey", ""),
-        item.get("maxSkew", 1),
-        item.get("whenUnsatisfiable", "DoNotSchedule") == "DoNotSchedule",
-        _selector(item, pod),
-        item.get("minDomains") or 1,
-        item.get("nodeAffinityPolicy") != "Ignore",
-        item.get("nodeTaintsPolicy") == "Honor",
-    )
+    return SpreadConstraint.of(item, _selector(item, pod))
 
 
 def _selector(item: Mapping[str, Any], pod: Object) -> LabelSelector:
@@ -284,6 +298,8 @@ def _selector(item: Mapping[str, Any], pod: Object) -> LabelSelector:
 
 
 def _pod_affinity(affinity: Mapping[str, Any], pod: Object) -> PodAffinity:
+    if not affinity:
+        return PodAffinity()
     required, preferred = _pod_terms(affinity.get("podAffinity") or {}, pod)
     apart, avoided = _pod_terms(affinity.get("podAntiAffinity") or {}, pod)
     unwanted = tuple((-weight, term) for weight, term in avoided)
@@ -305,10 +321,14 @@ def _pod_terms(
 
 
 def _pod_term(term: Mapping[str, Any], pod: Object) -> PodTerm:
-    """A namespaceSelector takes in all namespaces: their labels are not followed here."""
-    names = frozenset(term.get("namespaces") or (meta.namespace(pod),))
-    everywhere = term.get("namespaceSelector") is not None
-    return PodTerm(term.get("topologyKey", ""), _selector(term, pod), None if everywhere else names)
+    by_labels = term.get("namespaceSelector")
+    own = (meta.namespace(pod),) if by_labels is None else ()
+    return PodTerm(
+        term.get("topologyKey", ""),
+        _selector(term, pod),
+        frozenset(term.get("namespaces") or own),
+        label_selectors.readable(by_labels),
+    )
 
 
 def _unreadable(spec: Mapping[str, Any]) -> str:

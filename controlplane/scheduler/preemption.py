@@ -18,8 +18,6 @@ from podling.controlplane.scheduler.profiles import Profile
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects.label_selectors import LabelSelector
 
-ENOUGH: Final = 100
-"""Nodes with victims, after which no further one is tried."""
 NEVER: Final = "not eligible due to preemptionPolicy=Never."
 WAITING: Final = "not eligible due to a terminating pod on the nominated node."
 NO_VICTIMS: Final = "No preemption victims found for incoming pod"
@@ -62,6 +60,8 @@ def preempt(
     if _makes_room_already(pod, snapshot):
         return WAITING
     cycle = Cycle(pod, snapshot, profile)
+    absolute, percentage = profile.preemption_candidates
+    enough = max(absolute, len(snapshot.nodes) * percentage // 100)
     found: list[Preemption] = []
     reasons: Counter[str] = Counter()
     for node in snapshot.nodes:
@@ -70,52 +70,44 @@ def preempt(
             reasons[NOT_HELPFUL] += 1
             continue
         victims = _victims(cycle, node, budgets)
-        if victims is None:
-            reasons[NO_VICTIMS] += 1
+        if not isinstance(victims, Preemption):
+            reasons.update(victims)
             continue
         found.append(victims)
-        if len(found) == ENOUGH:
+        if len(found) >= enough and not all(each.violations for each in found):
             break
     if found:
-        return min(found, key=_loss)
+        return min(sorted(found, key=_oldest_victim, reverse=True), key=_loss)
     parts = sorted(f"{count} {reason}" for reason, count in reasons.items())
     return f"0/{len(snapshot.nodes)} nodes are available: {', '.join(parts)}."
 
 
 def _makes_room_already(pod: PodInfo, snapshot: Snapshot) -> bool:
     """Victims of an earlier preemption for this pod have not ended yet."""
-    return any(
-        other.deleting and other.priority < pod.priority
-        for node in snapshot.nodes
-        if node.facts.name == pod.nominated_node
-        for other in node.pods.values()
-    )
+    node = snapshot.by_name.get(pod.nominated_node)
+    others = () if node is None else node.pods.values()
+    return any(other.deleting and other.priority < pod.priority for other in others)
 
 
-def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preemption | None:
-    """What is promised on the node to pods no less important is not taken from them."""
+def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preemption | Sequence[str]:
+    """Or the reasons against the node. What is promised to pods no less important stays theirs."""
     pod = cycle.pod
     lower = [other for other in node.pods.values() if other.priority < pod.priority]
     if not lower:
-        return None
+        return (NO_VICTIMS,)
     promised = cycle.snapshot.promised(node, pod)
     trial = promised.without(other.key for other in lower)
-    if not _fits(cycle, trial):
-        return None
+    if rejection := cycle.replacing(trial).filter(trial):
+        return rejection.reasons
     protected = _protected(sorted(lower, key=_importance), budgets)
     victims, violations = [], 0
     for other in sorted(lower, key=lambda one: (one.key not in protected, _importance(one))):
         trial.add(other)
-        if not _fits(cycle, trial):
+        if cycle.replacing(trial).filter(trial):
             trial.remove(other.key)
             victims.append(other)
             violations += other.key in protected
     return Preemption(node.facts.name, tuple(victims), violations)
-
-
-def _fits(cycle: Cycle, trial: NodeInfo) -> bool:
-    """Whether the pod may run on the node of that name if it is so."""
-    return cycle.replacing(trial).filter(trial) is None
 
 
 def _protected(pods: Iterable[PodInfo], budgets: Sequence[Budget]) -> set[str]:
@@ -133,9 +125,15 @@ def _protected(pods: Iterable[PodInfo], budgets: Sequence[Budget]) -> set[str]:
 
 def _importance(pod: PodInfo) -> tuple[int, str]:
     """Sorts the most important first: of high priority, and running for long."""
-    return -pod.priority, pod.started
+    return -pod.priority, pod.started or "not yet"
+
+
+def _oldest_victim(preemption: Preemption) -> str:
+    """When the most important one started."""
+    return min(map(_importance, preemption.victims), default=(0, ""))[1]
 
 
 def _loss(preemption: Preemption) -> tuple[int, int, int, int]:
-    priorities = [victim.priority for victim in preemption.victims]
+    """Priorities are made positive: one more victim is never a smaller loss."""
+    priorities = [victim.priority + 2**31 for victim in preemption.victims]
     return preemption.violations, max(priorities, default=0), sum(priorities), len(priorities)

@@ -1,4 +1,4 @@
-"""Carries out what `preemption` decides: the victims are told why, and deleted."""
+"""Carries out what `preemption` decides: the victims get a condition, and are deleted."""
 
 import contextlib
 import logging
@@ -9,7 +9,7 @@ from podling.controlplane.scheduler import preemption
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.preemption import Budget, Preemption
 from podling.controlplane.scheduler.profiles import Profile
-from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.controlplane.scheduler.snapshot import Cluster
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH, Client
 from podling.kube.client.transport import TransportError
@@ -42,14 +42,25 @@ class Preemptor:
         """Keys of the pods for which victims are being deleted."""
         self._victims: dict[str, PodInfo] = {}
         """Those that may not have ended yet; budgets may not know of them."""
+        self._futile: tuple[object, str] = (None, "")
+        """For which pods and generation of the cluster nothing could be done last, and why."""
 
-    def find(self, pod: PodInfo, snapshot: Snapshot, profile: Profile) -> Preemption | str:
+    def find(self, pod: PodInfo, cluster: Cluster, profile: Profile) -> Preemption | str:
         """What to do for the pod, or why nothing can be done."""
         if pod.key in self._under_way:
             return preemption.WAITING
+        situation = (pod.signature, cluster.generation)
+        if pod.signature is not None and situation == self._futile[0]:
+            return self._futile[1]
         self._victims = {key: each for key, each in self._victims.items() if self._is_there(each)}
         budgets = [budget.after(self._victims.values()) for budget in self._budgets.read(_budget)]
-        return preemption.preempt(pod, snapshot, profile, budgets)
+        found = preemption.preempt(pod, cluster.snapshot(), profile, budgets)
+        if isinstance(found, str):
+            self._futile = (situation, found)
+        return found
+
+    async def wait_synced(self) -> None:
+        await self._budgets.wait_synced()
 
     def _is_there(self, victim: PodInfo) -> bool:
         found = self._pods.get(victim.key)
@@ -57,8 +68,8 @@ class Preemptor:
 
     async def carry_out(
         self, pod: PodInfo, found: Preemption, displaced: Sequence[PodInfo]
-    ) -> None:
-        """Nominate the node and delete its victims; what fails is tried when the pod is again.
+    ) -> bool:
+        """Nominate the node and delete its victims; returns whether all of that succeeded.
 
         `displaced` are the pods that the node was promised to before.
         """
@@ -75,8 +86,10 @@ class Preemptor:
             log.info("no room could be made for %s: %s", pod.key, error)
             for victim in found.victims:
                 self._victims.pop(victim.key, None)
+            return False
         finally:
             self._under_way.discard(pod.key)
+        return True
 
     async def withdraw(self, pod: PodInfo) -> None:
         """No room is made for the pod any more."""
@@ -88,7 +101,7 @@ class Preemptor:
             "type": disruption.TARGET,
             "status": "True",
             "reason": "PreemptionByScheduler",
-            "message": "default-scheduler: preempting to accommodate a higher priority pod",
+            "message": f"{pod.scheduler_name}: preempting to accommodate a higher priority pod",
             "lastTransitionTime": timestamps.format_time(self._clock()),
         }
         namespace, name = meta.split_key(victim.key)
@@ -97,13 +110,8 @@ class Preemptor:
             await self._client.delete(kinds.POD, name, namespace, uid=victim.uid)
         except NotFound:
             return
-        reference = {
-            "apiVersion": "v1",
-            "kind": kinds.POD.kind,
-            "metadata": {"name": name, "namespace": namespace, "uid": victim.uid},
-        }
         text = f"Preempted by pod {pod.uid} on node {node_name}"
-        self._events.event(reference, NORMAL, "Preempted", text)
+        self._events.named(pod.scheduler_name).event(victim.reference, NORMAL, "Preempted", text)
 
     async def _patch(self, pod: PodInfo, status: Object) -> None:
         namespace, name = meta.split_key(pod.key)

@@ -1,9 +1,13 @@
 """Which plug-ins decide for one scheduler name, and how much each counts. Pure."""
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from podling.controlplane.scheduler.devices.allocator import Allocator
+from podling.controlplane.scheduler.devices.inventory import Allocations, Inventory
+from podling.controlplane.scheduler.node_info import NodeFacts
+from podling.controlplane.scheduler.plugins.dynamic_resources import DynamicResources
 from podling.controlplane.scheduler.plugins.image_locality import ImageLocality
 from podling.controlplane.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from podling.controlplane.scheduler.plugins.node_affinity import NodeAffinity
@@ -13,17 +17,36 @@ from podling.controlplane.scheduler.plugins.node_resources_balanced_allocation i
 )
 from podling.controlplane.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from podling.controlplane.scheduler.plugins.node_unschedulable import NodeUnschedulable
-from podling.controlplane.scheduler.plugins.plugin import Change, NodeChange, Plugin
+from podling.controlplane.scheduler.plugins.node_volume_limits import NodeVolumeLimits
+from podling.controlplane.scheduler.plugins.plugin import Change, GetObject, NodeChange, Plugin
 from podling.controlplane.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from podling.controlplane.scheduler.plugins.scheduling_gates import SchedulingGates
 from podling.controlplane.scheduler.plugins.taint_toleration import TaintToleration
-from podling.controlplane.scheduler.plugins.volume_binding import PodVolumes, VolumeBinding
+from podling.controlplane.scheduler.plugins.volume_binding import (
+    NO_VOLUMES,
+    PodVolumes,
+    VolumeBinding,
+)
+from podling.controlplane.scheduler.plugins.volume_restrictions import VolumeRestrictions
+from podling.controlplane.scheduler.plugins.volume_zone import VolumeZone
 from podling.controlplane.scheduler.pod_info import DEFAULT_SCHEDULER, PodInfo
 
 MIN_FEASIBLE_NODES: Final = 100
-"""So many nodes that may have a pod are always looked for."""
+"""This many nodes that may have a pod are always looked for."""
 
-VolumesOf = Callable[[PodInfo], PodVolumes]
+
+@dataclass(frozen=True, slots=True)
+class Listers:
+    """What plug-ins read beside nodes and pods; by default there is nothing."""
+
+    volumes_of: Callable[[PodInfo], PodVolumes] = lambda pod: NO_VOLUMES
+    storage: GetObject = lambda kind, key: None
+    """Volumes, their claims and classes, and CSINodes."""
+    devices: GetObject = lambda kind, key: None
+    """ResourceClaims and DeviceClasses."""
+    allocator_for: Callable[[NodeFacts], Allocator] = lambda node: Allocator(
+        Inventory(), Allocations(), node
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +67,22 @@ class Profile:
     preempts: bool = True
     """Whether pods of lower priority may have to go."""
     percentage_of_nodes_to_score: int = 0
-    """Of all nodes, once so many may have the pod, no further one is tried; 0: 100 nodes."""
+    """Of all nodes, once this many may have the pod, no further one is tried; 0: 100 nodes."""
+    preemption_candidates: tuple[int, int] = (100, 0)
+    """Nodes with victims that are looked for: a number, or a percentage if that is more."""
+    volume_bind_timeout: float = 600.0
+    """Seconds that a pod's volumes may take."""
+
+    def using(self, plugin: Plugin[Any]) -> "Profile":
+        """With `plugin` in place of the one of its name, if that is enabled."""
+        plugins = tuple(
+            replace(each, plugin=plugin) if each.plugin.name == plugin.name else each
+            for each in self.plugins
+        )
+        return replace(self, plugins=plugins)
+
+    def filters_by(self, name: str) -> bool:
+        return any(each.filters and each.plugin.name == name for each in self.plugins)
 
     def feasible_nodes_to_find(self, nodes: int) -> int:
         share = nodes * self.percentage_of_nodes_to_score // 100
@@ -56,18 +94,19 @@ class Profile:
     def may_help(self, pod: PodInfo, rejected_by: Collection[str], change: Change) -> bool:
         """Whether a pod that these plug-ins rejected may find a node after this change.
 
-        That one node has changed helps only if none of them rejects it now; the change of a pod or
-        of a claim helps if it does in the eyes of one of them.
+        That one node has changed helps only if none of them rejects it now, or preemption could
+        change that; the change of a pod or of a claim helps if one of them says so.
         """
-        answers = (
-            each.plugin.woken_by(pod, change)
-            for each in self.plugins
-            if each.plugin.name in rejected_by
-        )
-        return all(answers) if isinstance(change, NodeChange) else any(answers)
+        plugins = [each.plugin for each in self.plugins if each.plugin.name in rejected_by]
+        if not isinstance(change, NodeChange):
+            return any(plugin.woken_by(pod, change) for plugin in plugins)
+        lower = (other.priority < pod.priority for other in change.node.pods.values())
+        if self.preempts and pod.preempts and not pod.nominated_node and any(lower):
+            plugins = [plugin for plugin in plugins if not plugin.helped_by_preemption]
+        return all(plugin.woken_by(pod, change) for plugin in plugins)
 
 
-def default_plugins(volumes_of: VolumesOf) -> Mapping[str, EnabledPlugin]:
+def default_plugins(listers: Listers) -> Mapping[str, EnabledPlugin]:
     """Upstream's plug-ins with upstream's weights, by name, in upstream's order."""
     enabled = (
         EnabledPlugin(SchedulingGates(), 0),
@@ -76,14 +115,18 @@ def default_plugins(volumes_of: VolumesOf) -> Mapping[str, EnabledPlugin]:
         EnabledPlugin(NodeAffinity(), 2),
         EnabledPlugin(NodePorts(), 0),
         EnabledPlugin(NodeResourcesFit(), 1),
-        EnabledPlugin(VolumeBinding(volumes_of), 0),
+        EnabledPlugin(VolumeRestrictions(listers.storage), 0),
+        EnabledPlugin(NodeVolumeLimits(listers.storage), 0),
+        EnabledPlugin(VolumeBinding(listers.volumes_of), 0),
+        EnabledPlugin(VolumeZone(listers.storage), 0),
         EnabledPlugin(PodTopologySpread(), 2),
         EnabledPlugin(InterPodAffinity(), 2),
+        EnabledPlugin(DynamicResources(listers.devices, listers.allocator_for), 2),
         EnabledPlugin(NodeResourcesBalancedAllocation(), 1),
         EnabledPlugin(ImageLocality(), 1),
     )
     return {each.plugin.name: each for each in enabled}
 
 
-def default_profile(volumes_of: VolumesOf) -> Profile:
-    return Profile(tuple(default_plugins(volumes_of).values()))
+def default_profile(listers: Listers) -> Profile:
+    return Profile(tuple(default_plugins(listers).values()))

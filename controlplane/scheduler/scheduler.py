@@ -5,14 +5,14 @@
                                       +--- unfit: condition and Event ---- refused: forget
 
 Decisions are made one at a time and never wait; bindings are under way at the same time, as many as
-the configuration allows. Everything is woken by what the informers tell: nothing polls.
+the configuration allows. Everything is woken by what the informers report: nothing polls.
 """
 
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from functools import partial
 from random import Random
 from typing import Final
@@ -21,24 +21,26 @@ from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.scheduler import pod_conditions
-from podling.controlplane.scheduler.decide import Placement, decide
+from podling.controlplane.scheduler.batch import Batch
+from podling.controlplane.scheduler.binder import Binder, PreBind
+from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
+from podling.controlplane.scheduler.decide import Placement
 from podling.controlplane.scheduler.node_info import node_facts
-from podling.controlplane.scheduler.pending import FOREVER, PendingConfig, PendingPods
+from podling.controlplane.scheduler.pending import FOREVER, PendingPods
 from podling.controlplane.scheduler.plugins.plugin import (
     Change,
-    ClaimChange,
     NodeChange,
     PodChange,
+    PodRejected,
 )
-from podling.controlplane.scheduler.plugins.volume_binding import Bindings, PodVolumes
 from podling.controlplane.scheduler.pod_conditions import PodConditions
 from podling.controlplane.scheduler.pod_info import PodInfo, pod_info
 from podling.controlplane.scheduler.preemption import WAITING, Preemption
 from podling.controlplane.scheduler.preemptor import Preemptor
-from podling.controlplane.scheduler.profiles import Profile, VolumesOf, default_profile
+from podling.controlplane.scheduler.profiles import Profile
 from podling.controlplane.scheduler.queueing_hints import QueueingHints
 from podling.controlplane.scheduler.snapshot import Cluster
-from podling.controlplane.scheduler.volume_binder import VolumeBinder, VolumesNotBoundError
+from podling.controlplane.scheduler.volume_binder import VolumesNotBoundError
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
@@ -54,21 +56,6 @@ SCHEDULED: Final = "Scheduled"
 FAILED_SCHEDULING: Final = "FailedScheduling"
 
 
-def _default_profiles(volumes_of: VolumesOf) -> Iterable[Profile]:
-    return (default_profile(volumes_of),)
-
-
-@dataclass(frozen=True, slots=True)
-class SchedulerConfig:
-    profiles: Callable[[VolumesOf], Iterable[Profile]] = _default_profiles
-    """One for each scheduler name; pods that name another are left alone."""
-    pending: PendingConfig = field(default_factory=PendingConfig)
-    bindings_in_flight: int = 64
-    """No further decision is made while so many bindings are under way."""
-    condition_backoff: tuple[float, float] = (0.1, 10.0)
-    """Seconds, first and longest, between attempts to write a pod's condition."""
-
-
 class Scheduler:
     """A component, to be run by the leader only: two at a time do no harm but double the work."""
 
@@ -82,22 +69,23 @@ class Scheduler:
         rng: Random,
         wall_clock: WallClock,
     ) -> None:
-        self._config = config
-        self._client = client
         self._events = events
-        self._rng = rng
         self._pods = informers.informer(kinds.POD)
         self._nodes = informers.informer(kinds.NODE)
+        self._namespaces = informers.informer(kinds.NAMESPACE)
+        self._namespace_labels: dict[str, Mapping[str, str]] = {}
         self._conditions = PodConditions(
             client, self._pods, Backoff(*config.condition_backoff, rng), wall_clock
         )
         budgets = informers.informer(kinds.POD_DISRUPTION_BUDGET)
         self._preemptor = Preemptor(client, self._pods, budgets, events, wall_clock)
-        self._volumes = VolumeBinder(client, informers)
+        self._binder = Binder(client, informers, self._notify)
         self._cluster = Cluster()
+        self._batch = Batch(self._cluster, rng)
         self._profiles = {
-            profile.scheduler_name: profile for profile in config.profiles(self._volumes_of)
+            profile.scheduler_name: profile for profile in config.profiles(self._binder.listers)
         }
+        self._recorders = {name: events.named(name) for name in self._profiles}
         self._hints = QueueingHints()
         self._pending = PendingPods(config.pending)
         #: The waiting pods, by key: exactly the keys in `_pending`.
@@ -113,9 +101,10 @@ class Scheduler:
 
     async def start(self) -> None:
         self._unsubscribe = [
+            self._namespaces.subscribe(self._namespace_changed),
             self._nodes.subscribe(self._node_changed),
             self._pods.subscribe(self._pod_changed),
-            *self._volumes.subscribe(self._claim_changed),
+            *self._binder.subscribe(),
         ]
         await self._conditions.start()
         self._tasks.spawn(self._run(), name="loop")
@@ -125,6 +114,18 @@ class Scheduler:
             unsubscribe()
         await self._tasks.close()
         await self._conditions.stop()
+
+    def _namespace_changed(self, name: str) -> None:
+        """Affinity terms select pods by the labels of their namespaces."""
+        labels, known = self._namespaces.labels(name), self._namespace_labels.get(name)
+        if labels is None:
+            self._namespace_labels.pop(name, None)
+        elif known is not None and known != labels:
+            self._namespace_labels[name] = labels
+            keys = self._pods.keys()
+            for key in keys:
+                if meta.split_key(key)[0] == name:
+                    self._pods.notify(self._pod_changed, key)
 
     def _node_changed(self, name: str) -> None:
         node = self._nodes.get(name)
@@ -141,8 +142,8 @@ class Scheduler:
             return
         info = self._read(pod)
         if info.node_name and not info.finished:
-            self._stop_waiting(key)
             self._pod_bound(info)
+            self._stop_waiting(key)
         elif info.waits and self._may_enqueue(info):
             self._pod_waits(info)
         else:
@@ -150,23 +151,21 @@ class Scheduler:
 
     def _pod_bound(self, info: PodInfo) -> None:
         known = self._cluster.set_pod(info)
-        if known is None or (known.labels, known.deleting) != (info.labels, info.deleting):
+        if known != info:
             self._notify(PodChange(info))
-        if known is not None and known.requests != info.requests:
-            self._notify_node_change(info.node_name)
+            if known is not None:
+                self._notify_room(known)
 
     def _may_enqueue(self, info: PodInfo) -> bool:
         profile = self._profiles.get(info.scheduler_name)
         return profile is not None and profile.may_enqueue(info)
 
-    def _claim_changed(self, key: str) -> None:
-        """A claim, or if `key` is empty what any claim may have waited for."""
-        self._notify(ClaimChange(key))
-
     def _read(self, pod: Object) -> PodInfo:
         """Whatever this raises, the informer logs; it concerns no other pod."""
+        namespace = meta.namespace(pod)
+        labels = self._namespaces.labels(namespace) or {}
         try:
-            return pod_info(pod)
+            return pod_info(pod, self._namespace_labels.setdefault(namespace, labels))
         except Exception as error:
             if not pod["spec"].get("nodeName"):
                 message = f"the pod cannot be read: {error!r}"
@@ -191,7 +190,7 @@ class Scheduler:
         self._stop_waiting(key)
         removed = self._cluster.remove_pod(key)
         if removed is not None:
-            self._volumes.look_again()
+            self._binder.volumes.look_again()
             self._notify_room(removed)
 
     def _stop_waiting(self, key: str) -> None:
@@ -199,7 +198,13 @@ class Scheduler:
             self._pending.remove(key)
             self._hints.forget(key)
             self._conditions.forget(key)
+            self._withdraw(key)
+
+    def _withdraw(self, key: str) -> None:
+        """What was promised to the pod is free for others."""
+        if node_name := self._cluster.nominated_node(key):
             self._cluster.withdraw(key)
+            self._notify_node_change(node_name)
 
     def _notify_room(self, removed: PodInfo) -> None:
         self._notify_node_change(removed.node_name)
@@ -221,9 +226,8 @@ class Scheduler:
         self._news.set()
 
     async def _run(self) -> None:
-        await self._nodes.wait_synced()
-        await self._pods.wait_synced()
-        await self._volumes.wait_synced()
+        for source in (self._namespaces, self._nodes, self._pods, self._binder, self._preemptor):
+            await source.wait_synced()
         while True:
             await self._slots.acquire()
             pod = self._waiting[await self._next()]
@@ -253,73 +257,68 @@ class Scheduler:
 
     def _schedule(self, pod: PodInfo) -> None:
         """Decide, and do what was decided; owns one slot."""
-        pod = replace(pod, nominated_node=self._cluster.nominated_node(pod.key))
+        if (nominated := self._cluster.nominated_node(pod.key)) != pod.nominated_node:
+            pod = replace(pod, nominated_node=nominated)
         profile = self._profiles[pod.scheduler_name]
-        verdict = decide(pod, self._cluster.snapshot(), profile, self._rng)
+        verdict = self._batch.decide(pod, profile)
         if isinstance(verdict, Placement):
-            self._place(pod, verdict.node_name)
+            self._place(pod, verdict.node_name, profile)
             return
-        self._slots.release()
         log.debug("%s fits nowhere: %s", pod.key, verdict.message)
-        self._pending.unfit(pod.key, self._now())
-        self._hints.record(pod, profile, verdict.rejected_by)
+        self._hints.forget(pod.key)
         message = verdict.message
-        if profile.preempts:
+        if profile.preempts and verdict.rejected_by:
             message += self._preempt(pod, profile)
+        if pod.resource_claims:
+            self._tasks.spawn(self._binder.devices.deallocate(pod), name=f"deallocate {pod.key}")
+        self._pending.unfit(pod.key, self._now())
+        pod = replace(pod, nominated_node=self._cluster.nominated_node(pod.key))
+        self._hints.record(pod, profile, verdict.rejected_by)
         self._refuse(pod, pod_conditions.UNSCHEDULABLE, message)
+        self._slots.release()
 
-    def _volumes_of(self, pod: PodInfo) -> PodVolumes:
-        return self._volumes.prefilter(pod, self._cluster.claims)
-
-    def _place(self, pod: PodInfo, node_name: str) -> None:
+    def _place(self, pod: PodInfo, node_name: str, profile: Profile) -> None:
         """Count the pod on its node from now on, and begin to bind it; passes the slot on."""
-        node = self._cluster.node(node_name)
-        assert node is not None, "the snapshot has it"
-        bindings = self._volumes.assume(self._volumes_of(pod), node.facts)
+        node = self._cluster.snapshot().by_name[node_name].facts
+        steps = self._binder.reserve(pod, node, profile, partial(self._cluster.is_assumed, pod))
         self._hints.forget(pod.key)
         self._notify(PodChange(self._cluster.assume(pod, node_name)))
-        if bindings is None:
-            self._tasks.spawn(self._bind(pod, node_name), name=f"bind {pod.key}")
-        else:
-            self._slots.release()  # volumes take their time
-            work = self._bind_with_volumes(pod, node_name, bindings)
-            self._tasks.spawn(work, name=f"bind volumes of {pod.key}")
+        self._tasks.spawn(self._bind(pod, node_name, steps), name=f"bind {pod.key}")
 
     def _preempt(self, pod: PodInfo, profile: Profile) -> str:
         """Make room for the pod if that can be; returns what is to be said if it cannot."""
-        found = self._preemptor.find(pod, self._cluster.snapshot(), profile)
+        found = self._preemptor.find(pod, self._cluster, profile)
         if isinstance(found, Preemption):
             displaced = self._cluster.nominate(pod, found.node_name)
-            self._wake([other.key for other in displaced])
-            work = self._preemptor.carry_out(pod, found, displaced)
-            self._tasks.spawn(work, name=f"preempt {pod.key}")
+            if displaced:
+                self._wake([other.key for other in displaced])
+            self._tasks.spawn(self._make_room(pod, found, displaced), name=f"preempt {pod.key}")
             return ""
         if found != WAITING and pod.nominated_node:
-            self._cluster.withdraw(pod.key)
+            self._withdraw(pod.key)
             self._tasks.spawn(self._preemptor.withdraw(pod), name=f"withdraw {pod.key}")
         return f" preemption: {found}"
 
-    async def _bind_with_volumes(self, pod: PodInfo, node_name: str, bindings: Bindings) -> None:
-        try:
-            wanted = partial(self._cluster.is_assumed, pod)
-            await self._volumes.bind(bindings, node_name, wanted)
-        except (ApiError, TransportError, VolumesNotBoundError) as error:
-            self._binding_failed(pod, node_name, error)
-            return
-        await self._slots.acquire()
-        await self._bind(pod, node_name)
+    async def _make_room(self, pod: PodInfo, found: Preemption, displaced: list[PodInfo]) -> None:
+        if not await self._preemptor.carry_out(pod, found, displaced):
+            self._wake([pod.key])
 
-    async def _bind(self, pod: PodInfo, node_name: str) -> None:
-        namespace, name = meta.split_key(pod.key)
+    async def _bind(self, pod: PodInfo, node_name: str, steps: list[PreBind]) -> None:
+        if steps:
+            self._slots.release()  # volumes take their time
+            try:
+                await self._binder.pre_bind(steps)
+            except (ApiError, TransportError, VolumesNotBoundError, PodRejected) as error:
+                self._binding_failed(pod, node_name, error)
+                return
+            await self._slots.acquire()
         try:
-            await self._client.create_subresource(
-                kinds.POD, name, "binding", _binding(pod, node_name), namespace
-            )
+            await self._binder.bind(pod, node_name)
         except (ApiError, TransportError) as error:
             self._binding_failed(pod, node_name, error)
         else:
             message = f"Successfully assigned {pod.key} to {node_name}"
-            self._events.event(_reference(pod), NORMAL, SCHEDULED, message)
+            self._recorders[pod.scheduler_name].event(pod.reference, NORMAL, SCHEDULED, message)
         finally:
             self._slots.release()
 
@@ -338,28 +337,11 @@ class Scheduler:
 
     def _refuse(self, pod: PodInfo, reason: str, message: str) -> None:
         """Report why the pod waits, as an Event and a condition."""
-        self._events.event(_reference(pod), WARNING, FAILED_SCHEDULING, message)
+        self._recorders[pod.scheduler_name].event(
+            pod.reference, WARNING, FAILED_SCHEDULING, message
+        )
         self._conditions.say(pod.key, reason, message)
 
     @staticmethod
     def _now() -> float:
         return asyncio.get_running_loop().time()
-
-
-def _reference(pod: PodInfo) -> Object:
-    namespace, name = meta.split_key(pod.key)
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name, "namespace": namespace, "uid": pod.uid},
-    }
-
-
-def _binding(pod: PodInfo, node_name: str) -> Object:
-    namespace, name = meta.split_key(pod.key)
-    return {
-        "apiVersion": "v1",
-        "kind": "Binding",
-        "metadata": {"name": name, "namespace": namespace, "uid": pod.uid},
-        "target": {"apiVersion": "v1", "kind": "Node", "name": node_name},
-    }

@@ -1,17 +1,19 @@
 """The cluster as scheduling sees it: nodes, what is bound to them and what was just given to them.
 
-A pod that was decided upon counts from that moment (`assume`), long before the API server tells of
+A pod that was decided upon counts from that moment (`assume`), long before the API server reports
 its binding, so decisions can follow one another without waiting. Pure.
 """
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TypeVar
 
+from podling.controlplane.scheduler.domain_counts import DomainCounts, PodQuery
 from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
-from podling.controlplane.scheduler.pod_info import PodInfo
-from podling.kube.objects import meta
+from podling.controlplane.scheduler.pod_info import PodAffinity, PodInfo
 
+Key = TypeVar("Key", bound=Hashable)
 Nominations = Mapping[str, Mapping[str, PodInfo]]
 """Node -> the pods that wait for their victims there to end, by key."""
 
@@ -22,26 +24,42 @@ class Snapshot:
 
     nodes: tuple[NodeInfo, ...]
     """Every node there is, in an order that is stable while none comes or goes."""
-    affine: Mapping[str, NodeInfo]
-    """The nodes with pods that say which others should be near or far, by name."""
-    image_nodes: Mapping[str, int] = field(default_factory=dict)
+    by_name: Mapping[str, NodeInfo]
+    affinities: Collection[PodAffinity]
+    """Each that a pod on a node has, once."""
+    image_nodes: Mapping[str, int]
     """How many nodes have each image."""
-    nominated: Nominations = field(default_factory=dict)
+    label_keys: Collection[str]
+    """Those that any node has."""
+    nominated: Nominations
+    counts: DomainCounts
+    trial: NodeInfo | None = None
+    """Counted in place of the node of its name."""
 
     @classmethod
     def of(cls, nodes: Sequence[NodeInfo], nominated: Nominations | None = None) -> "Snapshot":
-        images = Counter(image for node in nodes for image in node.facts.images)
-        affine = {node.facts.name: node for node in nodes if node.affine}
-        return cls(tuple(nodes), affine, images, nominated or {})
+        return cls(
+            tuple(nodes),
+            {node.facts.name: node for node in nodes},
+            {affinity for node in nodes for affinity in _affinities(node.pods.values())},
+            Counter(image for node in nodes for image in node.facts.images),
+            {key for node in nodes for key in node.facts.labels},
+            nominated or {},
+            DomainCounts(),
+        )
+
+    def count(self, query: PodQuery) -> Mapping[str, int]:
+        """How many pods the query matches in each domain."""
+        counts = self.counts.count(query, self.nodes)
+        if self.trial is None or (domain := query.domain(self.trial.facts)) is None:
+            return counts
+        more = query.count_on(self.trial) - query.count_on(self.by_name[self.trial.facts.name])
+        return {**counts, domain: counts[domain] + more} if more else counts
 
     def replacing(self, node: NodeInfo) -> "Snapshot":
-        """As it would be if the node of that name were so."""
-        name = node.facts.name
-        nodes = tuple(node if each.facts.name == name else each for each in self.nodes)
-        affine = {key: each for key, each in self.affine.items() if key != name}
-        if node.affine:
-            affine[name] = node
-        return replace(self, nodes=nodes, affine=affine)
+        """As it would be if the node of that name had these pods."""
+        affinities = {*self.affinities, *_affinities(node.pods.values())}
+        return replace(self, trial=node, affinities=affinities)
 
     def promised(self, node: NodeInfo, pod: PodInfo) -> NodeInfo:
         """The node as `pod` has to see it: with what was promised to pods no less important."""
@@ -72,54 +90,54 @@ class Cluster:
         self._pods: dict[str, PodInfo] = {}
         self._homeless: dict[str, set[str]] = {}
         self._assumed: set[str] = set()
-        self._affine: dict[str, NodeInfo] = {}
+        self._affinities: Counter[PodAffinity] = Counter()
+        self._label_keys: Counter[str] = Counter()
+        self._counts = DomainCounts()
         self._image_nodes: Counter[str] = Counter()
         self._nominated: dict[str, dict[str, PodInfo]] = {}
         self._nominated_node: dict[str, str] = {}
         self._snapshot: Snapshot | None = None
+        self.generation = 0
+        """Rises with every change that a decision could see; by one when a pod is assumed."""
 
     def snapshot(self) -> Snapshot:
         if self._snapshot is None:
             self._snapshot = Snapshot(
-                tuple(self._nodes.values()), self._affine, self._image_nodes, self._nominated
+                tuple(self._nodes.values()),
+                self._nodes,
+                self._affinities,
+                self._image_nodes,
+                self._label_keys,
+                self._nominated,
+                self._counts,
             )
         return self._snapshot
 
     def node(self, name: str) -> NodeInfo | None:
         return self._nodes.get(name)
 
-    def claims(self, key: str) -> bool:
-        """Whether a pod that has a node uses the PersistentVolumeClaim of that key."""
-        namespace, name = meta.split_key(key)
-        return any(
-            pod.namespace == namespace and any(claim.name == name for claim in pod.claims)
-            for pod in self._pods.values()
-        )
-
     def set_node(self, facts: NodeFacts) -> bool:
         """The node is so; whether that is news."""
         node = self._nodes.get(facts.name)
         if node is not None:
-            changed = node.facts != facts
-            if node.facts.images != facts.images:
-                self._count_images(node.facts, -1)
-                self._count_images(facts, 1)
+            if node.facts == facts:
+                return False
+            self._count_node(node.facts, -1)
+            self._count_node(facts, 1)
             node.facts = facts
-            return changed
+            return True
         node = self._nodes[facts.name] = NodeInfo(facts)
-        self._count_images(facts, 1)
+        self._count_node(facts, 1)
         self._snapshot = None
         for key in self._homeless.pop(facts.name, ()):
             node.add(self._pods[key])
-        self._note_affine(node)
         return True
 
     def remove_node(self, name: str) -> None:
         node = self._nodes.pop(name, None)
         if node is None:
             return
-        self._affine.pop(name, None)
-        self._count_images(node.facts, -1)
+        self._count_node(node.facts, -1)
         self._snapshot = None
         if node.pods:
             self._homeless[name] = set(node.pods)
@@ -129,8 +147,13 @@ class Cluster:
 
         Returns what was known of it.
         """
-        known = self.remove_pod(pod.key)
-        self._place(pod)
+        known = self._pods.get(pod.key)
+        if known == pod and (node := self._nodes.get(pod.node_name)) is not None:
+            self._assumed.discard(pod.key)
+            self._pods[pod.key] = node.pods[pod.key] = pod
+        else:
+            self.remove_pod(pod.key)
+            self._place(pod)
         return known
 
     def remove_pod(self, key: str) -> PodInfo | None:
@@ -139,10 +162,10 @@ class Cluster:
         pod = self._pods.pop(key, None)
         if pod is None:
             return None
+        self._count_pod(pod, -1)
         node = self._nodes.get(pod.node_name)
         if node is not None:
             node.remove(key)
-            self._note_affine(node)
         else:
             keys = self._homeless[pod.node_name]
             keys.discard(key)
@@ -151,7 +174,7 @@ class Cluster:
         return pod
 
     def assume(self, pod: PodInfo, node_name: str) -> PodInfo:
-        """`pod` was given to the node, and the API server is about to be told."""
+        """`pod` was given to the node, and the API server is about to get its binding."""
         placed = replace(pod, node_name=node_name)
         self.set_pod(placed)
         self._assumed.add(pod.key)
@@ -166,6 +189,7 @@ class Cluster:
         others = self._nominated.setdefault(node_name, {})
         displaced = [other for other in others.values() if other.priority < pod.priority]
         others[pod.key] = pod
+        self.generation += 1
         self._nominated_node[pod.key] = node_name
         for other in displaced:
             self.withdraw(other.key)
@@ -181,6 +205,7 @@ class Cluster:
         if node_name is not None:
             others = self._nominated[node_name]
             del others[key]
+            self.generation += 1
             if not others:
                 del self._nominated[node_name]
 
@@ -194,21 +219,32 @@ class Cluster:
 
     def _place(self, pod: PodInfo) -> None:
         self._pods[pod.key] = pod
+        self._count_pod(pod, 1)
         node = self._nodes.get(pod.node_name)
         if node is not None:
             node.add(pod)
-            self._note_affine(node)
         else:
             self._homeless.setdefault(pod.node_name, set()).add(pod.key)
 
-    def _note_affine(self, node: NodeInfo) -> None:
-        if node.affine:
-            self._affine[node.facts.name] = node
-        else:
-            self._affine.pop(node.facts.name, None)
+    def _count_pod(self, pod: PodInfo, by: int) -> None:
+        self.generation += 1
+        _tally(self._affinities, _affinities((pod,)), by)
+        if (node := self._nodes.get(pod.node_name)) is not None:
+            self._counts.update(pod, node.facts, by)
 
-    def _count_images(self, facts: NodeFacts, by: int) -> None:
-        for image in facts.images:
-            self._image_nodes[image] += by
-            if not self._image_nodes[image]:
-                del self._image_nodes[image]
+    def _count_node(self, facts: NodeFacts, by: int) -> None:
+        self.generation += 1
+        _tally(self._image_nodes, facts.images, by)
+        _tally(self._label_keys, facts.labels, by)
+        self._counts.clear()
+
+
+def _affinities(pods: Iterable[PodInfo]) -> list[PodAffinity]:
+    return [pod.affinity for pod in pods if any(pod.affinity)]
+
+
+def _tally(counts: Counter[Key], keys: Iterable[Key], by: int) -> None:
+    for key in keys:
+        counts[key] += by
+        if not counts[key]:
+            del counts[key]

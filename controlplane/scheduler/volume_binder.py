@@ -1,12 +1,11 @@
 """Reads what pods claim, and has it bound before a pod is given to its node.
 
-What was decided for one pod counts for the next before the API server tells of it: a volume is
+What was decided for one pod counts for the next before the API server reports it: a volume is
 promised once, and pods that share a claim follow it to its node.
 """
 
 import asyncio
 from collections.abc import Callable
-from typing import Final
 
 from podling.controlplane.scheduler.node_info import NodeFacts
 from podling.controlplane.scheduler.plugins import volume_binding
@@ -15,11 +14,9 @@ from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
+from podling.kube.kinds import Kind
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
-
-BIND_TIMEOUT: Final = 600.0
-"""Seconds that a pod's volumes may take; upstream's value."""
 
 
 class VolumesNotBoundError(Exception):
@@ -35,6 +32,8 @@ class VolumeBinder:
         self._volumes = informers.informer(kinds.PERSISTENT_VOLUME)
         self._volumes.add_index(volumes.INDEX, volumes.by_claim_or_class)
         self._classes = informers.informer(kinds.STORAGE_CLASS)
+        others = (self._volumes, self._classes, informers.informer(kinds.CSI_NODE))
+        self._informers = {informer.kind: informer for informer in (self._claims, *others)}
         self._promised: dict[str, str] = {}
         """Volume -> the claim that gets it."""
         self._selected: dict[str, str] = {}
@@ -52,23 +51,22 @@ class VolumeBinder:
             changed(key)
 
         return [
-            self._claims.subscribe(claim_changed),
-            self._volumes.subscribe(lambda _: changed("")),
-            self._classes.subscribe(lambda _: changed("")),
+            informer.subscribe(claim_changed if informer is self._claims else lambda _: changed(""))
+            for informer in self._informers.values()
         ]
 
     async def wait_synced(self) -> None:
-        for informer in (self._claims, self._volumes, self._classes):
+        for informer in self._informers.values():
             await informer.wait_synced()
 
-    def prefilter(self, pod: PodInfo, is_used: Callable[[str], bool]) -> PodVolumes:
-        """`is_used`: whether a pod that has a node claims this key."""
+    def get(self, kind: Kind, key: str) -> Object | None:
+        return self._informers[kind].get(key)
+
+    def prefilter(self, pod: PodInfo) -> PodVolumes:
         if not pod.claims:
             return NO_VOLUMES
         classes = {meta.name(each): each for each in self._classes.objects()}
-        return volume_binding.prefilter(
-            pod, self._claim, self._volumes.get, self._free, classes, is_used
-        )
+        return volume_binding.prefilter(pod, self._claim, self._volumes.get, self._free, classes)
 
     def _claim(self, key: str) -> Object | None:
         claim, selected = self._claims.get(key), self._selected.get(key)
@@ -97,8 +95,10 @@ class VolumeBinder:
             self._selected[meta.key(claim)] = node.name
         return bindings
 
-    async def bind(self, bindings: Bindings, node_name: str, is_wanted: Callable[[], bool]) -> None:
-        """Write what was decided, and wait until the controllers have bound it all.
+    async def bind(
+        self, bindings: Bindings, node_name: str, is_wanted: Callable[[], bool], timeout: float
+    ) -> None:
+        """Write what was decided, and wait `timeout` seconds for the controllers to bind it all.
 
         Raises the client's errors, and VolumesNotBoundError.
         """
@@ -110,7 +110,7 @@ class VolumeBinder:
             claims = [claim for _, claim in bindings.static]
             for claim in bindings.provisioned:
                 claims.append(await self._select_node(claim, node_name))
-            async with asyncio.timeout(BIND_TIMEOUT):
+            async with asyncio.timeout(timeout):
                 while False in [self._is_bound(claim) for claim in claims]:
                     if not is_wanted():
                         raise VolumesNotBoundError("the pod is gone")

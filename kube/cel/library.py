@@ -77,12 +77,18 @@ class Library:
             extensions=[bindings.implementations(cel, (*functions, *hidden))],
         )
 
-    def check(self, expression: str, names: TypeNames, variables: Mapping[str, str]) -> bytes:
+    def check(
+        self,
+        expression: str,
+        names: TypeNames,
+        variables: Mapping[str, str],
+        macros: tuple[str, ...],
+    ) -> bytes:
         """Compile: the checked expression, serialised. `variables` maps names to CEL types.
 
         Raises CelCompileError.
         """
-        extensions = (*_SHIPPED, "two-var-comprehensions")
+        extensions = (*_SHIPPED, "two-var-comprehensions", *macros)
         environment = self._cel.NewEnv(
             descriptor_pool=names.finish(), extensions=[self._declared],
             config=bindings.configuration(self._cel, extensions, self._optional, variables),

@@ -83,16 +83,19 @@ class Bound:
     """The same for the CEL library."""
 
 
-def compile_rule(expression: str, variables: Mapping[str, Schema | Variable]) -> Program:
+def compile_rule(
+    expression: str, variables: Mapping[str, Schema | Variable], extensions: tuple[str, ...] = ()
+) -> Program:
     """Compile an expression that may name these variables, each with its OpenAPI schema or type.
 
+    `extensions`: further ones of the CEL library that only add macros.
     Raises CelCompileError, whose text shows where the mistake is, and CelUnavailable.
     """
     declared = {name: _declared(name, known) for name, known in variables.items()}
     loaded = library.load()
     names = TypeNames(expression, bindings.OPAQUE)
     types = {name: _type(names, name, known) for name, known in declared.items()}
-    checked = syntax.parse(loaded.check(expression, names, types))
+    checked = syntax.parse(loaded.check(expression, names, types, extensions))
     literals.check(expression, checked, loaded.attempt)
     optional = [name for name, known in declared.items() if isinstance(known, Optional)]
     places = find_places(checked, data_types(declared))

@@ -48,6 +48,11 @@ def local_cluster(layout: Layout) -> LocalCluster:
     help="Simulated nodes beside the real ones: their pods become Ready, but nothing runs.",
 )
 @click.option(
+    "--scheduler-config",
+    type=click.Path(dir_okay=False),
+    help="A KubeSchedulerConfiguration. The cluster keeps it; a new one restarts the replicas.",
+)
+@click.option(
     "--timings",
     default="local",
     show_default=True,

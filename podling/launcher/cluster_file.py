@@ -112,6 +112,8 @@ class Cluster:
     """Nodes that the autoscaler may have, those of the beginning included; 0: none are added."""
     hollow_nodes: int = 0
     """Simulated nodes, all in one process."""
+    scheduler_config: str = ""
+    """The text of a KubeSchedulerConfiguration; empty: the default profile."""
     machine: MachineEntry | None = None
     """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
     shared_volumes: str = ""

@@ -27,6 +27,8 @@ class ClusterSpec:
     max_nodes: int = 0
     hollow_nodes: int | None = None
     """Also changes a cluster that exists; None: as many as it has."""
+    scheduler_config: Path | str | None = None
+    """The path of a KubeSchedulerConfiguration; also changes a cluster that exists."""
     advertise: str = ""
     """The address at which other machines reach this one; empty: none can join."""
     name: str = ""

@@ -13,10 +13,18 @@ import socket
 import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, BinaryIO
 
 from podling.kube.objects import conditions, meta
-from podling.launcher import addresses, cluster_file, cluster_spec, hollow_nodes, supervision
+from podling.launcher import (
+    addresses,
+    cluster_file,
+    cluster_spec,
+    hollow_nodes,
+    scheduler_config,
+    supervision,
+)
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.launcher.cluster_spec import ClusterSpec
@@ -96,13 +104,15 @@ class LocalCluster:
         holds it ended in whatever way, the whole cluster is killed and its folder removed.
         """
         deadline = Deadline(timeout)
+        path = spec.scheduler_config
+        profiles = scheduler_config.read(Path(path), self._say) if path else None
         self._defer_to_supervisor(deadline)
         with self.one_at_a_time(deadline):
             cluster, listener = self._load_or_design(spec)
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
-            cluster = self._reconfigure(cluster, spec)
+            cluster = self._reconfigure(cluster, spec.hollow_nodes, profiles)
             self._start_fork_server(cluster, listener, tether, deadline)
             for text in self._fork.ensure_credentials():
                 self._say(text)
@@ -200,13 +210,18 @@ class LocalCluster:
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 
-    def _reconfigure(self, cluster: Cluster, spec: ClusterSpec) -> Cluster:
-        """Apply what `spec` changes, and stop the processes that have to read it again."""
-        if spec.hollow_nodes is not None and spec.hollow_nodes != cluster.hollow_nodes:
+    def _reconfigure(self, cluster: Cluster, hollow: int | None, profiles: str | None) -> Cluster:
+        """Apply what is not None, and stop the processes that have to read it again."""
+        changed = cluster
+        if hollow is not None and hollow != cluster.hollow_nodes:
             self.stop([HOLLOW_NODES])
-            cluster = dataclasses.replace(cluster, hollow_nodes=spec.hollow_nodes)
-            cluster_file.save(cluster, self.layout.cluster_file)
-        return cluster
+            changed = dataclasses.replace(changed, hollow_nodes=hollow)
+        if profiles is not None and profiles != cluster.scheduler_config:
+            self.stop([replica.name for replica in cluster.replicas])
+            changed = dataclasses.replace(changed, scheduler_config=profiles)
+        if changed is not cluster:
+            cluster_file.save(changed, self.layout.cluster_file)
+        return changed
 
     def _start_fork_server(
         self,

@@ -11,23 +11,18 @@ from podling.kube.kinds import Kind
 
 _NO_WEBHOOKS = "requests are not sent to admission webhooks"
 _NO_POLICIES = "admission policies are not evaluated"
-_NO_DEVICES = "no driver offers devices"
 _NO_DRIVERS = "no CSI driver is called; volumes come from the node's disk or a shared folder"
 _NO_QUEUES = "requests are limited in number, but not queued by priority"
 
 REASONS: Final[Mapping[Kind, str]] = {
     kinds.API_SERVICE: "requests are not passed on to aggregated API servers",
     kinds.CSI_DRIVER: _NO_DRIVERS,
-    kinds.DEVICE_CLASS: _NO_DEVICES,
-    kinds.DEVICE_TAINT_RULE: _NO_DEVICES,
     kinds.FLOW_SCHEMA: _NO_QUEUES,
     kinds.INGRESS: "there is no ingress controller; one that you install finds them",
     kinds.MUTATING_ADMISSION_POLICY: _NO_POLICIES,
     kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.NETWORK_POLICY: "traffic between pods of one machine is not filtered",
     kinds.PRIORITY_LEVEL_CONFIGURATION: _NO_QUEUES,
-    kinds.RESOURCE_CLAIM: _NO_DEVICES,
-    kinds.RESOURCE_CLAIM_TEMPLATE: _NO_DEVICES,
     kinds.RUNTIME_CLASS: "every pod runs as processes of the node, whatever its handler",
     kinds.STORAGE_VERSION_MIGRATION: "stored objects are rewritten when they change",
     kinds.VALIDATING_ADMISSION_POLICY: _NO_POLICIES,

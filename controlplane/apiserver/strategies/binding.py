@@ -44,6 +44,7 @@ def bind(pod: Object, binding: Object, now: float) -> Object:
     scheduled = conditions.set_condition(
         status.get("conditions") or [], "PodScheduled", "True", "", "", now
     )
+    status = {field: value for field, value in status.items() if field != "nominatedNodeName"}
     return {
         **pod,
         "metadata": metadata,

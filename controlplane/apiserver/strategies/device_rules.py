@@ -17,8 +17,8 @@ from podling.controlplane.apiserver.strategies.rules import (
     under,
 )
 from podling.controlplane.apiserver.strategies.value_rules import at_most, text, value
+from podling.kube.cel.device_selectors import compile_selector
 from podling.kube.cel.errors import CelCompileError, CelUnavailable
-from podling.kube.cel.program import compile_rule
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -79,7 +79,7 @@ def device_expression(written: str, path: str) -> list[FieldError]:
     if len(written.encode()) > MAX_EXPRESSION_BYTES:
         return [FieldError.too_long(path, MAX_EXPRESSION_BYTES)]
     try:
-        found = compile_rule(written, {"device": "dyn"}).result
+        found = compile_selector(written).result
     except CelCompileError as error:
         return [FieldError.invalid(path, written, f"compilation failed: {error}")]
     except CelUnavailable:

@@ -13,6 +13,7 @@ from podling.controlplane.apiserver.strategies.pod_update_validation import (
 from podling.controlplane.apiserver.strategies.pod_validation import validate_pod_spec
 from podling.controlplane.apiserver.strategies.pod_warnings import pod_warnings
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.kube.objects import conditions
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.qos import qos_class
@@ -43,6 +44,11 @@ class PodStrategy(BaseStrategy):
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
         obj["status"] = {"phase": "Pending", "qosClass": qos_class(obj["spec"])}
+        if obj["spec"].get("schedulingGates"):
+            text = "Scheduling is blocked due to non-empty scheduling gates"
+            obj["status"]["conditions"] = conditions.set_condition(
+                (), "PodScheduled", "False", "SchedulingGated", text, context.now
+            )
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}

@@ -6,11 +6,11 @@ domains are closed to it by the terms of pods already there. A pod that wants ot
 near may be the first of them.
 """
 
-from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from podling.controlplane.scheduler.domain_counts import PodQuery
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import (
     ACCEPTED,
@@ -21,15 +21,30 @@ from podling.controlplane.scheduler.plugins.plugin import (
     PodChange,
     PodRejected,
 )
-from podling.controlplane.scheduler.pod_info import PodInfo, PodTerm
+from podling.controlplane.scheduler.pod_info import PodAffinity, PodInfo, PodTerm
 from podling.controlplane.scheduler.snapshot import Snapshot
 
 AFFINITY: Final = "node(s) didn't match pod affinity rules"
 ANTI_AFFINITY: Final = "node(s) didn't match pod anti-affinity rules"
 EXISTING_ANTI_AFFINITY: Final = "node(s) didn't satisfy existing pods anti-affinity rules"
 
-Weights = Mapping[str, Mapping[str, int]]
-"""Topology key -> value -> weight."""
+
+@dataclass(frozen=True, slots=True)
+class _MatchedBy(PodQuery):
+    """The pods that all of the terms match."""
+
+    terms: tuple[PodTerm, ...]
+
+    def matches(self, pod: PodInfo) -> bool:
+        return all(term.matches(pod) for term in self.terms)
+
+
+@dataclass(frozen=True, slots=True)
+class _Having(PodQuery):
+    affinity: PodAffinity
+
+    def matches(self, pod: PodInfo) -> bool:
+        return pod.affinity == self.affinity
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,9 +68,9 @@ class Neighbours:
     first: bool
     """It wants others like itself near, and there is none yet."""
     apart: tuple[Matches, ...]
-    closed: frozenset[tuple[str, str]]
-    """Label and value of the domains where a pod requires this one to stay away."""
-    weights: Weights
+    closed: tuple[Matches, ...]
+    """The pods that require this one to stay away."""
+    weights: tuple[tuple[int, Matches], ...]
     """What those want who only prefer: above zero near, below zero far."""
 
 
@@ -66,7 +81,7 @@ class InterPodAffinity(Plugin[Neighbours]):
     def __init__(self, hard_weight: int = 1, *, heeds_existing: bool = True) -> None:
         """`hard_weight` is earned where a pod already there requires such a pod near it.
 
-        `heeds_existing`: whether preferences of pods already there count, too.
+        `heeds_existing`: whether pods already there count for one that has no preferences.
         """
         self._hard_weight = hard_weight
         self._heeds_existing = heeds_existing
@@ -75,16 +90,19 @@ class InterPodAffinity(Plugin[Neighbours]):
         if pod.unreadable:
             raise PodRejected(f"parsing pod: {pod.unreadable}")
         own = pod.affinity
-        if not (own.near or own.apart or own.preferred or snapshot.affine):
+        if not (any(own) or snapshot.affinities):
             return None
-        near = tuple(_find(term, snapshot.nodes) for term in own.near)
+        closed, weights = tuple(_closed(pod, snapshot)), tuple(self._weights(pod, snapshot))
+        if not (any(own) or closed or weights):
+            return None
+        near = tuple(_find(_MatchedBy(term.topology_key, own.near), snapshot) for term in own.near)
         return Neighbours(
             near=near,
-            first=not any(found.counts for found in near)
+            first=not any(any(found.counts.values()) for found in near)
             and all(term.matches(pod) for term in own.near),
-            apart=tuple(_find(term, snapshot.nodes) for term in own.apart),
-            closed=frozenset(_closed(pod, snapshot)),
-            weights=self._weights(pod, snapshot),
+            apart=tuple(_matched_by(term, snapshot) for term in own.apart),
+            closed=closed,
+            weights=weights,
         )
 
     def filter(self, state: Neighbours, node: NodeInfo) -> Sequence[str]:
@@ -94,15 +112,16 @@ class InterPodAffinity(Plugin[Neighbours]):
                 return (AFFINITY,)
         if any(found.at(node) for found in state.apart):
             return (ANTI_AFFINITY,)
-        labels = node.facts.labels
-        if any(labels.get(key) == value for key, value in state.closed):
+        if any(found.at(node) for found in state.closed):
             return (EXISTING_ANTI_AFFINITY,)
         return ACCEPTED
 
     def score(self, state: Neighbours, nodes: Sequence[NodeInfo]) -> list[float] | None:
         if not state.weights:
             return None
-        totals = [_total(state.weights, node) for node in nodes]
+        totals = [
+            sum(weight * (found.at(node) or 0) for weight, found in state.weights) for node in nodes
+        ]
         least, most = min(totals), max(totals)
         if least == most:
             return None
@@ -119,48 +138,28 @@ class InterPodAffinity(Plugin[Neighbours]):
             term.matches(other) for term in (*pod.affinity.near, *pod.affinity.apart)
         ) or any(term.matches(pod) for term in other.affinity.apart)
 
-    def _weights(self, pod: PodInfo, snapshot: Snapshot) -> Weights:
-        weights: defaultdict[str, Counter[str]] = defaultdict(Counter)
+    def _weights(self, pod: PodInfo, snapshot: Snapshot) -> Iterator[tuple[int, Matches]]:
         for weight, term in pod.affinity.preferred:
-            found = _find(term, snapshot.nodes)
-            for value, count in found.counts.items():
-                weights[term.topology_key][value] += weight * count
-        for node, other in _affine_pods(snapshot):
-            preferred = other.affinity.preferred if self._heeds_existing else ()
-            required = tuple((self._hard_weight, term) for term in other.affinity.near)
-            for weight, term in preferred + required:
-                domain = node.facts.labels.get(term.topology_key)
-                if weight and domain is not None and term.matches(pod):
-                    weights[term.topology_key][domain] += weight
-        return weights
+            yield weight, _matched_by(term, snapshot)
+        if not (self._heeds_existing or pod.affinity.preferred):
+            return
+        for affinity in snapshot.affinities:
+            required = tuple((self._hard_weight, term) for term in affinity.near)
+            for weight, term in affinity.preferred + required:
+                if weight and term.matches(pod):
+                    yield weight, _find(_Having(term.topology_key, affinity), snapshot)
 
 
-def _find(term: PodTerm, nodes: Sequence[NodeInfo]) -> Matches:
-    counts: Counter[str] = Counter()
-    for node in nodes:
-        value = node.facts.labels.get(term.topology_key)
-        if value is not None:
-            count = sum(term.matches(other) for other in node.pods.values())
-            if count:
-                counts[value] += count
-    return Matches(term.topology_key, counts)
+def _find(query: PodQuery, snapshot: Snapshot) -> Matches:
+    return Matches(query.topology_key, snapshot.count(query))
 
 
-def _total(weights: Weights, node: NodeInfo) -> int:
-    labels = node.facts.labels
-    return sum(by_value.get(labels.get(key, ""), 0) for key, by_value in weights.items())
+def _matched_by(term: PodTerm, snapshot: Snapshot) -> Matches:
+    return _find(_MatchedBy(term.topology_key, (term,)), snapshot)
 
 
-def _closed(pod: PodInfo, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
-    for node, other in _affine_pods(snapshot):
-        for term in other.affinity.apart:
-            value = node.facts.labels.get(term.topology_key)
-            if value is not None and term.matches(pod):
-                yield term.topology_key, value
-
-
-def _affine_pods(snapshot: Snapshot) -> Iterator[tuple[NodeInfo, PodInfo]]:
-    """The pods that say something about others, with their nodes."""
-    for node in snapshot.affine.values():
-        for key in node.affine:
-            yield node, node.pods[key]
+def _closed(pod: PodInfo, snapshot: Snapshot) -> Iterator[Matches]:
+    for affinity in snapshot.affinities:
+        for term in affinity.apart:
+            if term.matches(pod):
+                yield _find(_Having(term.topology_key, affinity), snapshot)

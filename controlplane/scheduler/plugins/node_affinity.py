@@ -7,7 +7,9 @@ from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import ACCEPTED, MAX_SCORE, Plugin
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.kube.objects.node_selection import NodeTerm
 
+ENFORCED: Final = "node(s) didn't match scheduler-enforced node affinity"
 AFFINITY: Final = "node(s) didn't match Pod's node affinity/selector"
 
 
@@ -15,25 +17,33 @@ class NodeAffinity(Plugin[PodInfo]):
     name = "NodeAffinity"
     helped_by_preemption = False
 
+    def __init__(
+        self, required: Sequence[NodeTerm] = (), preferred: Sequence[tuple[int, NodeTerm]] = ()
+    ) -> None:
+        """Terms that are added to those of every pod; of the `required` ones any must match."""
+        self._required = required
+        self._preferred = tuple(preferred)
+
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> PodInfo | None:
         chooses = pod.nodes.selector or pod.nodes.terms is not None or pod.preferred_terms
-        return pod if chooses else None
+        return pod if chooses or self._required or self._preferred else None
 
     def filter(self, state: PodInfo, node: NodeInfo) -> Sequence[str]:
-        matches = state.nodes.matches(node.facts.name, node.facts.labels)
-        return ACCEPTED if matches else (AFFINITY,)
+        name, labels = node.facts.name, node.facts.labels
+        if self._required and not any(term.matches(name, labels) for term in self._required):
+            return (ENFORCED,)
+        return ACCEPTED if state.nodes.matches(name, labels) else (AFFINITY,)
 
     def score(self, state: PodInfo, nodes: Sequence[NodeInfo]) -> list[float] | None:
-        if not state.preferred_terms:
+        terms = state.preferred_terms + self._preferred
+        if not terms:
             return None
-        totals = [_weights(state, node) for node in nodes]
+        totals = [_weights(terms, node) for node in nodes]
         most = max(totals)
         return [MAX_SCORE * total / most for total in totals] if most else None
 
 
-def _weights(pod: PodInfo, node: NodeInfo) -> int:
+def _weights(terms: Sequence[tuple[int, NodeTerm]], node: NodeInfo) -> int:
     """Of the preferred terms that the node matches."""
     facts = node.facts
-    return sum(
-        weight for weight, term in pod.preferred_terms if term.matches(facts.name, facts.labels)
-    )
+    return sum(weight for weight, term in terms if term.matches(facts.name, facts.labels))

@@ -1,13 +1,17 @@
 """What a plug-in is, and which changes of the cluster may help a pod that fits nowhere."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final, Generic, TypeVar
 
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.kube.kinds import Kind
+from podling.kube.objects.meta import Object
 
+GetObject = Callable[[Kind, str], Object | None]
+"""Reads an object by its key, from a cache."""
 State = TypeVar("State")
 
 MAX_SCORE: Final = 100.0
@@ -34,12 +38,19 @@ class PodChange:
 
 @dataclass(frozen=True, slots=True)
 class ClaimChange:
-    """A claim has changed or, if `key` is empty, what any claim may wait for."""
+    """A PersistentVolumeClaim has changed or, if `key` is empty, what any may wait for."""
 
     key: str
 
 
-Change = NodeChange | PodChange | ClaimChange
+@dataclass(frozen=True, slots=True)
+class DeviceChange:
+    """A ResourceClaim has changed or, if `key` is empty, more devices may be available."""
+
+    key: str
+
+
+Change = NodeChange | PodChange | ClaimChange | DeviceChange
 
 
 class Plugin(Generic[State]):
@@ -60,10 +71,6 @@ class Plugin(Generic[State]):
     def can_filter(self) -> bool:
         return type(self).filter is not Plugin.filter
 
-    @property
-    def can_score(self) -> bool:
-        return type(self).score is not Plugin.score
-
     def pre_enqueue(self, pod: PodInfo) -> bool:
         """Whether the pod may be scheduled at all; asked again when it changes."""
         return True
@@ -74,6 +81,10 @@ class Plugin(Generic[State]):
         Raises PodRejected.
         """
         raise NotImplementedError
+
+    def spans_nodes(self, state: State) -> bool:
+        """Whether what it says of one node depends, for this pod, on the pods of others."""
+        return self.across_nodes
 
     def filter(self, state: State, node: NodeInfo) -> Sequence[str]:
         """The reasons against the node, in upstream's words; none: the pod may run there."""

@@ -6,12 +6,12 @@ Source: the Kubernetes document "Pod Topology Spread Constraints".
 """
 
 import math
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from podling.controlplane.scheduler.node_info import NodeInfo
+from podling.controlplane.scheduler.domain_counts import PodQuery
+from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import (
     ACCEPTED,
     MAX_SCORE,
@@ -22,7 +22,14 @@ from podling.controlplane.scheduler.plugins.plugin import (
 )
 from podling.controlplane.scheduler.pod_info import PodInfo, SpreadConstraint
 from podling.controlplane.scheduler.snapshot import Snapshot
-from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE, tolerates
+from podling.kube.objects.label_selectors import LabelSelector
+from podling.kube.objects.node_selection import (
+    NO_EXECUTE,
+    NO_SCHEDULE,
+    NodeSelection,
+    Toleration,
+    tolerates,
+)
 
 SPREAD: Final = "node(s) didn't match pod topology spread constraints"
 MISSING_LABEL: Final = f"{SPREAD} (missing required label)"
@@ -32,6 +39,55 @@ DEFAULTS: Final = (
     SpreadConstraint(HOSTNAME, 3, required=False, selector=None),
     SpreadConstraint(ZONE, 5, required=False, selector=None),
 )
+
+
+@dataclass(frozen=True, slots=True)
+class _Counted(PodQuery):
+    """The pods that one constraint of a pod is about, on the nodes that its policies include."""
+
+    namespace: str
+    selector: LabelSelector | None
+    group: object
+    """Counts where there is no selector."""
+    needed_labels: Sequence[str]
+    nodes: NodeSelection | None
+    tolerations: Sequence[Toleration] | None
+
+    @classmethod
+    def by(cls, pod: PodInfo, rule: SpreadConstraint, needed: Sequence[str] = ()) -> "_Counted":
+        return cls(
+            rule.topology_key,
+            pod.namespace,
+            rule.selector,
+            pod.group if rule.selector is None else None,
+            needed,
+            pod.nodes if rule.honors_affinity else None,
+            pod.tolerations if rule.honors_taints else None,
+        )
+
+    def matches(self, pod: PodInfo) -> bool:
+        if self.selector is None:
+            return pod.group == self.group
+        counts = pod.namespace == self.namespace and not pod.deleting
+        return counts and self.selector.matches(pod.labels)
+
+    def count_on(self, node: NodeInfo) -> int:
+        if self.selector is None:
+            return node.groups.get(self.group, 0)
+        return sum(map(self.matches, node.pods.values()))
+
+    def domain(self, node: NodeFacts) -> str | None:
+        if any(key not in node.labels for key in self.needed_labels):
+            return None
+        if self.nodes is not None and not self.nodes.matches(node.name, node.labels):
+            return None
+        if self.tolerations is not None and not all(
+            tolerates(self.tolerations, taint)
+            for taint in node.taints
+            if taint.get("effect") in (NO_SCHEDULE, NO_EXECUTE)
+        ):
+            return None
+        return node.labels.get(self.topology_key)
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +108,7 @@ class Spread:
     pod: PodInfo
     required: tuple[Domains, ...]
     preferred: tuple[SpreadConstraint, ...]
-    nodes: Sequence[NodeInfo]
+    snapshot: Snapshot
 
 
 class PodTopologySpread(Plugin[Spread]):
@@ -64,14 +120,24 @@ class PodTopologySpread(Plugin[Spread]):
         self._defaults = tuple(defaults)
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Spread | None:
-        constraints = pod.spread or (self._defaults if pod.group is not None else ())
+        constraints = self._constraints(pod)
         if not constraints:
             return None
-        required = [each for each in constraints if each.required]
-        counted = [node for node in snapshot.nodes if _has_labels(node, required)]
-        domains = tuple(_domains(pod, each, counted) for each in required)
-        preferred = tuple(each for each in constraints if not each.required)
-        return Spread(pod, domains, preferred, snapshot.nodes)
+        needed = [each.topology_key for each in constraints if each.required]
+        domains = [_domains(pod, each, needed, snapshot) for each in constraints if each.required]
+        preferred = [
+            each
+            for each in constraints
+            if not each.required and (pod.spread or each.topology_key in snapshot.label_keys)
+        ]
+        return Spread(pod, tuple(domains), tuple(preferred), snapshot)
+
+    def _constraints(self, pod: PodInfo) -> Sequence[SpreadConstraint]:
+        return pod.spread or (self._defaults if pod.group is not None else ())
+
+    def spans_nodes(self, state: Spread) -> bool:
+        wider = any(each.topology_key != HOSTNAME for each in state.preferred)
+        return wider or bool(state.required)
 
     def filter(self, state: Spread, node: NodeInfo) -> Sequence[str]:
         for domains in state.required:
@@ -110,61 +176,34 @@ class PodTopologySpread(Plugin[Spread]):
             return True
         if not isinstance(change, PodChange):
             return False
-        return any(_matches(pod, each, change.pod) for each in pod.spread if each.required)
+        required = (each for each in self._constraints(pod) if each.required)
+        return any(_Counted.by(pod, each).matches(change.pod) for each in required)
 
 
 def _has_labels(node: NodeInfo, constraints: Iterable[SpreadConstraint]) -> bool:
     return all(each.topology_key in node.facts.labels for each in constraints)
 
 
-def _domains(pod: PodInfo, constraint: SpreadConstraint, nodes: Sequence[NodeInfo]) -> Domains:
-    counts: Counter[str] = Counter()
-    for node in nodes:
-        if _includes(pod, constraint, node):
-            counts[node.facts.labels[constraint.topology_key]] += _count(pod, constraint, node)
-    too_few = len(counts) < constraint.min_domains
-    least = 0 if too_few else min(counts.values(), default=0)
-    return Domains(constraint, counts, least, int(_matches(pod, constraint, pod)))
-
-
-def _includes(pod: PodInfo, constraint: SpreadConstraint, node: NodeInfo) -> bool:
-    """Whether the node counts, as the constraint's policies have it."""
-    if constraint.honors_affinity and not pod.nodes.matches(node.facts.name, node.facts.labels):
-        return False
-    return not constraint.honors_taints or all(
-        tolerates(pod.tolerations, taint)
-        for taint in node.facts.taints
-        if taint.get("effect") in (NO_SCHEDULE, NO_EXECUTE)
-    )
-
-
-def _count(pod: PodInfo, constraint: SpreadConstraint, node: NodeInfo) -> int:
-    if constraint.selector is None:
-        return node.groups.get(pod.group, 0)
-    return sum(
-        not other.deleting and _matches(pod, constraint, other) for other in node.pods.values()
-    )
-
-
-def _matches(pod: PodInfo, constraint: SpreadConstraint, other: PodInfo) -> bool:
-    if constraint.selector is None:
-        return pod.group == other.group
-    return other.namespace == pod.namespace and constraint.selector.matches(other.labels)
+def _domains(
+    pod: PodInfo, constraint: SpreadConstraint, needed: Sequence[str], snapshot: Snapshot
+) -> Domains:
+    query = _Counted.by(pod, constraint, needed)
+    counts = snapshot.count(query)
+    least = 0 if len(counts) < constraint.min_domains else min(counts.values())
+    return Domains(constraint, counts, least, int(query.matches(pod)))
 
 
 def _add_costs(
     costs: dict[str, float], state: Spread, constraint: SpreadConstraint, nodes: list[NodeInfo]
 ) -> None:
     """Add to each node's costs those of its domain: the more domains, the more a pod counts."""
-    pod, key = state.pod, constraint.topology_key
+    query, key = _Counted.by(state.pod, constraint), constraint.topology_key
     if key == HOSTNAME:
-        counts = {node.facts.name: _count(pod, constraint, node) for node in nodes}
+        counts = {node.facts.name: query.count_on(node) for node in nodes}
     else:
-        counts = {node.facts.labels[key]: 0 for node in nodes if key in node.facts.labels}
-        for node in state.nodes if counts else ():
-            value = node.facts.labels.get(key)
-            if value in counts and _includes(pod, constraint, node):
-                counts[value] += _count(pod, constraint, node)
+        everywhere = state.snapshot.count(query)
+        values = {node.facts.labels[key] for node in nodes if key in node.facts.labels}
+        counts = {value: everywhere.get(value, 0) for value in values}
     weight = math.log(len(counts) + 2)
     for node in nodes:
         name = node.facts.name

@@ -1,6 +1,7 @@
 """Taints keep pods away that do not tolerate them; soft ones cost points."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from typing import Final
 
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import ACCEPTED, Plugin, fewest_is_best
@@ -8,9 +9,8 @@ from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE, tolerates
 
-
-def untolerated(taint: Mapping[str, str]) -> str:
-    return f"node(s) had untolerated taint {{{taint.get('key')}: {taint.get('value', '')}}}"
+UNTOLERATED: Final = "node(s) had untolerated taint(s)"
+"""Does not name them: who may read a pod may not be allowed to read nodes."""
 
 
 class TaintToleration(Plugin[PodInfo]):
@@ -24,7 +24,7 @@ class TaintToleration(Plugin[PodInfo]):
         for taint in node.facts.taints:
             hard = taint.get("effect") in (NO_SCHEDULE, NO_EXECUTE)
             if hard and not tolerates(state.tolerations, taint):
-                return (untolerated(taint),)
+                return (UNTOLERATED,)
         return ACCEPTED
 
     def score(self, state: PodInfo, nodes: Sequence[NodeInfo]) -> list[float] | None:

@@ -14,7 +14,6 @@ from podling.controlplane.scheduler.plugins.plugin import (
     Change,
     ClaimChange,
     Plugin,
-    PodChange,
     PodRejected,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
@@ -25,10 +24,6 @@ from podling.kube.objects.meta import Object
 BIND_CONFLICT: Final = "node(s) didn't find available persistent volumes to bind"
 NODE_CONFLICT: Final = "node(s) didn't match PersistentVolume's node affinity"
 NO_VOLUME: Final = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
-IN_USE: Final = (
-    "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already "
-    "in-use by another pod"
-)
 UNBOUND: Final = "pod has unbound immediate PersistentVolumeClaims"
 
 
@@ -51,8 +46,6 @@ class PodVolumes:
     bound: tuple[Object | None, ...] = ()
     """The volumes of its bound claims; None: there is none of that name."""
     unbound: tuple[UnboundClaim, ...] = ()
-    in_use: bool = False
-    """Whether another pod has a claim that is for one pod at a time."""
 
 
 NO_VOLUMES: Final = PodVolumes()
@@ -74,10 +67,8 @@ def prefilter(
     volume_of: Callable[[str], Object | None],
     free: Callable[[Object], Iterable[Object]],
     classes: Mapping[str, Object],
-    is_used: Callable[[str], bool],
 ) -> PodVolumes:
-    """`free`: the volumes that a claim might get; `is_used`: whether a pod with a node has it."""
-    in_use = False
+    """`free`: the volumes that a claim might get."""
     bound: list[Object | None] = []
     unbound = []
     for wanted in pod.claims:
@@ -86,7 +77,6 @@ def prefilter(
         if refusal := _refusal(pod, wanted.name, wanted.ephemeral, claim):
             return PodVolumes(refusal)
         assert claim is not None
-        in_use |= "ReadWriteOncePod" in claim["spec"]["accessModes"] and is_used(key)
         storage_class = classes.get(volumes.class_of(claim))
         if volumes.is_bound(claim):
             bound.append(volume_of(claim["spec"]["volumeName"]))
@@ -95,7 +85,7 @@ def prefilter(
         else:
             assert storage_class is not None
             unbound.append(UnboundClaim(claim, storage_class, tuple(free(claim))))
-    return PodVolumes("", tuple(bound), tuple(unbound), in_use)
+    return PodVolumes("", tuple(bound), tuple(unbound))
 
 
 def _refusal(pod: PodInfo, name: str, ephemeral: bool, claim: Object | None) -> str:
@@ -117,8 +107,6 @@ def _refusal(pod: PodInfo, name: str, ephemeral: bool, claim: Object | None) -> 
 
 def filter_reasons(pod_volumes: PodVolumes, node: NodeFacts) -> list[str]:
     """The reasons against the node, none if the pod can have all its volumes there."""
-    if pod_volumes.in_use:
-        return [IN_USE]
     reasons = []
     if None in pod_volumes.bound:
         reasons.append(NO_VOLUME)
@@ -174,7 +162,6 @@ def _can_provision(wanted: UnboundClaim, node: NodeFacts) -> bool:
 
 class VolumeBinding(Plugin[PodVolumes]):
     name = "VolumeBinding"
-    across_nodes = True  # some claims are for one pod at a time, wherever that is
     helped_by_preemption = False
 
     def __init__(self, volumes_of: Callable[[PodInfo], PodVolumes]) -> None:
@@ -191,13 +178,6 @@ class VolumeBinding(Plugin[PodVolumes]):
         return filter_reasons(state, node.facts)
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        if isinstance(change, PodChange):
-            shared = {claim.name for claim in pod.claims} & {
-                claim.name for claim in change.pod.claims
-            }
-            return change.pod.namespace == pod.namespace and bool(shared)
         if not isinstance(change, ClaimChange):
             return super().woken_by(pod, change)
-        return not change.key or any(
-            change.key == meta.join_key(pod.namespace, claim.name) for claim in pod.claims
-        )
+        return not change.key or change.key in pod.claim_keys

@@ -7,7 +7,7 @@ import pytest
 
 from podling.conformance.client import Client, Json, StatusError, eventually
 from podling.conformance.placement import nodes, on, place, resource, taking
-from podling.conformance.workloads import condition
+from podling.conformance.workloads import condition, holds, settled, template
 
 CLASSES = "/apis/scheduling.k8s.io/v1/priorityclasses"
 
@@ -112,3 +112,33 @@ def test_a_preempted_pod_says_so(kube: Client, namespace: str) -> None:
             assert (disrupted["status"], disrupted["reason"]) == ("True", "PreemptionByScheduler")
         finally:
             kube.patch(f"{pods}/victim", {"metadata": {"finalizers": None}})
+
+
+@pytest.mark.upstream(
+    "[sig-scheduling] SchedulerPreemption PreemptionExecutionPath runs ReplicaSets to verify preemption running path [Conformance] [Serial]",
+    needs="S",
+)
+def test_preemption_among_replica_sets(kube: Client, namespace: str) -> None:
+    """Three ReplicaSets take 950 of a node's 1000, and a pod needs 500. The two least important
+    lose their pod, once: the replacements neither take the room back nor are preempted in turn.
+    """
+    sets = f"/apis/apps/v1/namespaces/{namespace}/replicasets"
+
+    def created() -> list[int]:
+        events = kube.get(f"/api/v1/namespaces/{namespace}/events")["items"]
+        owners = [e["involvedObject"]["name"] for e in events if e["reason"] == "SuccessfulCreate"]
+        return [owners.count(f"set-{index}") for index in range(3)]
+
+    with (
+        resource(kube, 1000, nodes(kube)[0]) as name,
+        priorities(kube, namespace, 1, 2, 3, 4) as classes,
+    ):
+        for index, amount in enumerate(("200", "300", "450")):
+            labels = {"set": str(index)}
+            pod = template(labels, taking({name: amount}, priorityClassName=classes[index]))
+            spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": pod}
+            kube.create(sets, {"metadata": {"name": f"set-{index}"}, "spec": spec})
+            settled(kube, f"{sets}/set-{index}", readyReplicas=1)
+        place(kube, namespace, "preemptor", taking({name: "500"}, priorityClassName=classes[3]))
+        eventually(lambda: created() == [2, 2, 1], "two ReplicaSets replace their pod")
+        holds(lambda: created() == [2, 2, 1], "no further pod is created")

@@ -40,7 +40,8 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import Aut
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
 from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
-from podling.controlplane.scheduler.scheduler import Scheduler, SchedulerConfig
+from podling.controlplane.scheduler.configuration.loading import SchedulerConfig, load
+from podling.controlplane.scheduler.scheduler import Scheduler
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
@@ -211,6 +212,8 @@ class Managers:
         self._identity = identity
         self._server = server
         self._rng = ids.system_rng()
+        profiles = cluster.scheduler_config
+        self._scheduler_config = load(profiles) if profiles else SchedulerConfig()
         self._scheduler_client = self._client(SCHEDULER)
         self._controller_client = self._client(CONTROLLERS)
         self._informers = InformerFactory(self._controller_client, self._rng, on_death=stop.fail)
@@ -301,7 +304,7 @@ class Managers:
 
     async def _schedule(self) -> None:
         scheduler = Scheduler(
-            SchedulerConfig(),
+            self._scheduler_config,
             self._scheduler_client,
             self._informers,
             self._scheduler_events,

@@ -7,7 +7,7 @@ from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
 from podling.controlplane.scheduler.plugins.plugin import Plugin
 from podling.controlplane.scheduler.plugins.volume_binding import NO_VOLUMES, PodVolumes
 from podling.controlplane.scheduler.pod_info import PodInfo, pod_info
-from podling.controlplane.scheduler.profiles import Profile, default_profile
+from podling.controlplane.scheduler.profiles import Listers, Profile, default_profile
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects.meta import Object
 
@@ -107,7 +107,7 @@ def expression(key: str, operator: str, *values: str) -> Object:
 
 def a_profile(volumes: PodVolumes = NO_VOLUMES) -> Profile:
     """Upstream's plug-ins, with these volumes for every pod."""
-    return default_profile(lambda pod: volumes)
+    return default_profile(Listers(lambda pod: volumes))
 
 
 def verdicts(plugin: Plugin[Any], pod: PodInfo, *nodes: NodeInfo) -> list[list[str]]:

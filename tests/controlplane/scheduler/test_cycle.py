@@ -45,7 +45,7 @@ def required(*terms: Any) -> dict[str, Any]:
         pytest.param(
             {},
             {"taints": [DEDICATED]},
-            ["node(s) had untolerated taint {dedicated: db}"],
+            ["node(s) had untolerated taint(s)"],
             id="tainted",
         ),
         pytest.param(

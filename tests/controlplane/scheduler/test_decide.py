@@ -40,7 +40,7 @@ def test_why_no_node_will_do_is_said_in_the_usual_words() -> None:
         a_node("n4", taints=[{"key": "k", "value": "v", "effect": "NoExecute"}]),
     )
     assert why(decide(a_pod(requests={"cpu": "2", "memory": "2Gi"}), nodes, DICE)) == (
-        "0/4 nodes are available: 1 Insufficient memory, 1 node(s) had untolerated taint {k: v}, "
+        "0/4 nodes are available: 1 Insufficient memory, 1 node(s) had untolerated taint(s), "
         "1 node(s) were unschedulable, 2 Insufficient cpu."
     )
 

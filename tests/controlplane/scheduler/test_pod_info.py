@@ -27,6 +27,7 @@ def cpu(**spec: object) -> str:
         ({"initContainers": [container("1", restartPolicy="Always")]}, "2"),
         ({"initContainers": [container("1", restartPolicy="Always"), container("3")]}, "4"),
         ({"initContainers": [container("3"), container("1", restartPolicy="Always")]}, "3"),
+        ({"resources": {"requests": {"cpu": "5"}}}, "5"),
         ({"overhead": {"cpu": "250m"}}, "1250m"),
     ],
 )
@@ -36,11 +37,10 @@ def test_a_pod_is_promised_the_most_it_needs_at_any_time(
     assert cpu(**spec) == amount
 
 
-def test_a_limit_stands_for_a_missing_request() -> None:
-    resources = {"requests": {"cpu": "1"}, "limits": {"cpu": "2", "memory": "1Gi"}}
-    found = pod_info(pod() | {"spec": {"containers": [{"name": "c", "resources": resources}]}})
-    assert found.requests["cpu"] == quantity.parse("1").nanos
-    assert found.requests["memory"] == quantity.parse("1Gi").nanos
+def test_a_pod_that_is_shrinking_keeps_what_it_still_has() -> None:
+    shrinking = pod(requests={"cpu": "1"})
+    shrinking["status"]["containerStatuses"] = [container("2", name="main")]
+    assert pod_info(shrinking).requests["cpu"] == quantity.parse("2").nanos
 
 
 def test_containers_without_requests_are_taken_to_use_something() -> None:

@@ -34,6 +34,8 @@ def full(cpu: str) -> NodeInfo:
     [
         ({"requests": {"cpu": "1"}}, FITS, NodeChange(full("4")), True),
         ({"requests": {"cpu": "2"}}, FITS, NodeChange(full("4")), False),
+        # It could preempt there.
+        ({"requests": {"cpu": "2"}, "priority": 1}, FITS, NodeChange(full("4")), True),
         ({}, FITS, PodChange(a_pod("cache", labels={"app": "cache"})), False),
         # The node with room is not the one that was rejected for its room.
         ({}, FITS | {"TaintToleration"}, NodeChange(a_node(taints=[TAINT])), False),
@@ -54,8 +56,8 @@ def full(cpu: str) -> NodeInfo:
         ),
         ({}, frozenset({"VolumeBinding"}), ClaimChange("default/data"), False),
         # The claim is for one pod at a time, and that has gone, from a node that stays full.
-        (CLAIMS, FITS | {"VolumeBinding"}, PodChange(a_pod("other", **CLAIMS)), True),
-        (CLAIMS, FITS | {"VolumeBinding"}, PodChange(a_pod("other")), False),
+        (CLAIMS, FITS | {"VolumeRestrictions"}, PodChange(a_pod("other", **CLAIMS)), True),
+        (CLAIMS, FITS | {"VolumeRestrictions"}, PodChange(a_pod("other")), False),
         # There was no node at all.
         ({}, frozenset(), NodeChange(a_node()), True),
     ],

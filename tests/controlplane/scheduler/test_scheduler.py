@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.scheduler import scheduler as scheduling
+from podling.controlplane.scheduler import batch
+from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
 from podling.controlplane.scheduler.decide import decide
 from podling.controlplane.scheduler.pending import PendingConfig
 from podling.controlplane.scheduler.plugins.node_resources_fit import (
@@ -18,11 +19,11 @@ from podling.controlplane.scheduler.plugins.node_resources_fit import (
 )
 from podling.controlplane.scheduler.profiles import (
     EnabledPlugin,
+    Listers,
     Profile,
-    VolumesOf,
     default_profile,
 )
-from podling.controlplane.scheduler.scheduler import Scheduler, SchedulerConfig
+from podling.controlplane.scheduler.scheduler import Scheduler
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError
@@ -215,6 +216,30 @@ async def test_a_pod_is_woken_by_the_pod_that_it_wants_near(client: Client) -> N
         await bound(client, web="n1", cache="n1")
 
 
+async def test_affinity_follows_the_labels_of_namespaces(client: Client) -> None:
+    await make(client, node("n1", labels={"zone": "a"}), pod("cache", node_name="n1"))
+    team = {"team": "shop"}
+    term = {"labelSelector": {}, "namespaceSelector": {"matchLabels": team}, "topologyKey": "zone"}
+    rules = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    async with scheduling_with(client):
+        await make(client, pod("web", affinity=rules))
+        message = "0/1 nodes are available: 1 node(s) didn't match pod affinity rules."
+        await refused(client, "web", message)
+        await client.patch(kinds.NAMESPACE, "default", {"metadata": {"labels": team}})
+        await bound(client, web="n1")
+
+
+async def test_room_that_was_promised_to_a_deleted_pod_is_used(client: Client) -> None:
+    victim = pod("victim", requests={"cpu": "1"}, node_name="n1")
+    await make(client, node("n1", cpu="2"), victim, pod("high", requests={"cpu": "2"}, priority=9))
+    async with scheduling_with(client):
+        await reported(client, "Preempted")
+        await make(client, pod("small", requests={"cpu": "1"}))
+        await refused(client, "small", "0/1 nodes are available: 1 Insufficient cpu.")
+        await client.delete(kinds.POD, "high", "default")
+        await bound(client, small="n1")
+
+
 async def test_many_preemptors_each_get_room_of_their_own(client: Client) -> None:
     """Each preempts one pod, no more, and all are placed where they were nominated."""
     await make(client, *(node(f"n{number}", cpu="2") for number in range(4)))
@@ -243,6 +268,7 @@ async def test_a_gated_pod_waits_for_its_gate(client: Client, server: Server) ->
         await make(client, pod("gated", schedulingGates=[{"name": "x"}]), pod("free"))
         await bound(client, free="n1")
         assert server.bindings == 1
+        await refused(client, "gated", "Scheduling is blocked due to non-empty scheduling gates")
         await client.patch(kinds.POD, "gated", {"spec": {"schedulingGates": None}}, "default")
         await bound(client, gated="n1")
 
@@ -255,9 +281,9 @@ async def test_pods_of_other_schedulers_are_left_alone(client: Client, server: S
 
 
 async def test_each_scheduler_name_has_its_own_plugins(client: Client) -> None:
-    def profiles(volumes_of: VolumesOf) -> list[Profile]:
+    def profiles(listers: Listers) -> list[Profile]:
         packing = EnabledPlugin(NodeResourcesFit(most_allocated))
-        return [default_profile(volumes_of), Profile((packing,), "packing")]
+        return [default_profile(listers), Profile((packing,), "packing")]
 
     there = pod("there", requests={"cpu": "1"}, node_name="n1", phase="Running")
     await make(client, node("n1"), node("n2"), there)
@@ -345,7 +371,7 @@ async def test_a_pod_that_cannot_be_decided_about_does_not_stop_the_others(
             raise ZeroDivisionError
         return usual(pod, *more)
 
-    monkeypatch.setattr(scheduling, "decide", fail_on_one)
+    monkeypatch.setattr(batch, "decide", fail_on_one)
     await make(client, node("n1"), pod("strange"), pod("plain"))
     async with scheduling_with(client):
         await bound(client, plain="n1")

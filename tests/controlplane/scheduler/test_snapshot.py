@@ -3,7 +3,9 @@
 from dataclasses import replace
 from random import Random
 
+from podling.controlplane.scheduler.domain_counts import PodQuery
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
+from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Cluster, Snapshot
 from podling.kube.objects import quantity
 from tests.controlplane.scheduler.objects import a_pod, node
@@ -11,6 +13,11 @@ from tests.controlplane.scheduler.objects import a_pod, node
 AWAY = {
     "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}
 }
+
+
+class OfAppX(PodQuery):
+    def matches(self, pod: PodInfo) -> bool:
+        return pod.labels.get("app") == "x"
 
 
 def cluster(*names: str) -> Cluster:
@@ -34,10 +41,12 @@ def check(books: Cluster) -> None:
         assert (info.assumed_cpu, info.assumed_memory) == (again.assumed_cpu, again.assumed_memory)
         assert sorted(info.host_ports) == sorted(again.host_ports)
         assert info.groups == again.groups
-        assert info.affine == again.affine
     snapshot = books.snapshot()
     again_all = Snapshot.of(snapshot.nodes)
-    assert snapshot.affine == again_all.affine
+    assert set(snapshot.affinities) >= set(again_all.affinities)
+    assert set(snapshot.label_keys) == again_all.label_keys
+    query = OfAppX("kubernetes.io/hostname")
+    assert snapshot.count(query) == again_all.count(query)
     assert snapshot.image_nodes == again_all.image_nodes
 
 

@@ -1,5 +1,6 @@
 """Which nodes a pod with claims may have, and that its volumes are bound before it is."""
 
+from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
@@ -67,7 +68,7 @@ def a_volume(name: str, on: str, class_name: str = "static", **spec: Any) -> Obj
     }
 
 
-def prefilter(claim: Object | None, *there: Object, used: bool = False) -> PodVolumes:
+def prefilter(claim: Object | None, *there: Object) -> PodVolumes:
     by_name = {each["metadata"]["name"]: each for each in there}
     return volume_binding.prefilter(
         a_pod(volumes=DATA),
@@ -75,7 +76,6 @@ def prefilter(claim: Object | None, *there: Object, used: bool = False) -> PodVo
         by_name.get,
         lambda _: there,
         CLASSES,
-        lambda _: used,
     )
 
 
@@ -118,19 +118,14 @@ def test_a_node_has_to_reach_the_volumes(
     assert volume_binding.filter_reasons(prefilter(claim, *there), a_node("n1").facts) == reasons
 
 
-def test_a_claim_for_one_pod_at_a_time() -> None:
-    claim = a_claim(volume="v")
-    claim["spec"]["accessModes"] = ["ReadWriteOncePod"]
-    there = a_volume("v", "n1")
-    found = prefilter(claim, there, used=True)
-    assert volume_binding.filter_reasons(found, a_node("n1").facts) == [volume_binding.IN_USE]
-    assert not volume_binding.filter_reasons(prefilter(claim, there), a_node("n1").facts)
+@pytest.fixture
+async def client() -> AsyncIterator[Client]:
+    async with Server() as server:
+        yield Client(server, user_agent="test")
 
 
-async def test_a_pod_is_bound_after_its_volumes() -> None:
+async def test_a_pod_is_bound_after_its_volumes(client: Client) -> None:
     """The test is the controller that binds claims."""
-    server = Server()
-    client = Client(server, user_agent="test")
     claims = kinds.PERSISTENT_VOLUME_CLAIM
     async with scheduling_with(client) as informers:
         await make(client, node("n1"), pod("db", volumes=DATA))
@@ -146,7 +141,7 @@ async def test_a_pod_is_bound_after_its_volumes() -> None:
 
         await until(is_selected, "the scheduler selects a node")
         claim = await client.get(claims, "data", "default")
-        assert server.bindings == 0
+        assert "nodeName" not in (await client.get(kinds.POD, "db", "default"))["spec"]
         claim["metadata"]["annotations"][volumes.BIND_COMPLETED] = "yes"
         claim["spec"]["volumeName"] = "made"
         await make(client, a_volume("made", "n1"))
@@ -154,8 +149,7 @@ async def test_a_pod_is_bound_after_its_volumes() -> None:
         await bound(client, db="n1")
 
 
-async def test_a_free_volume_is_promised_to_one_claim() -> None:
-    client = Client(Server(), user_agent="test")
+async def test_a_free_volume_is_promised_to_one_claim(client: Client) -> None:
     async with scheduling_with(client) as informers:
         other = a_claim("static")
         other["metadata"]["name"] = "other"
@@ -176,9 +170,8 @@ async def test_a_free_volume_is_promised_to_one_claim() -> None:
         await until(lambda: holder() == "data", "the volume is reserved", holder)
 
 
-async def test_a_pod_is_scheduled_again_when_its_volume_cannot_be_made() -> None:
+async def test_a_pod_is_scheduled_again_when_its_volume_cannot_be_made(client: Client) -> None:
     """The provisioner says so by taking the selected node off the claim."""
-    client = Client(Server(), user_agent="test")
     claims = kinds.PERSISTENT_VOLUME_CLAIM
     async with scheduling_with(client) as informers:
         seen = informers.informer(claims)

@@ -1,0 +1,52 @@
+"""Pods that are alike and follow one another share the work of one decision. Pure.
+
+The nodes that scored as well as the chosen one are still the best for the next replica, unless the
+chosen one has become better by it (bin packing). So only two nodes are filtered and scored, not a
+hundred. That holds while nothing else changes in the cluster, and where no node's score depends on
+the pods of others. Source: KEP-5598, "Opportunistic batching".
+"""
+
+from typing import TYPE_CHECKING
+
+from podling.controlplane.scheduler.cycle import Cycle
+from podling.controlplane.scheduler.decide import Placement, Unschedulable, decide
+from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.profiles import Profile
+from podling.controlplane.scheduler.snapshot import Cluster
+
+if TYPE_CHECKING:
+    from random import Random
+
+
+class Batch:
+    """Remembers the last decision."""
+
+    def __init__(self, cluster: Cluster, rng: "Random") -> None:
+        self._cluster = cluster
+        self._rng = rng
+        self._last: Placement | Unschedulable | None = None
+        self._valid_for: tuple[object, int] = (None, 0)
+        """The signature of a pod, and the generation of the cluster."""
+
+    def decide(self, pod: PodInfo, profile: Profile) -> Placement | Unschedulable:
+        """As `decide.decide`. A pod that is placed is to be assumed before the next call."""
+        snapshot, signature = self._cluster.snapshot(), pod.signature
+        verdict = None
+        if signature is not None and self._valid_for == (signature, self._cluster.generation):
+            verdict = self._last
+        if isinstance(verdict, Placement):
+            verdict = _next(verdict, Cycle(pod, snapshot, profile)) if verdict.as_good else None
+        self._last = verdict = verdict or decide(pod, snapshot, profile, self._rng)
+        self._valid_for = (signature, self._cluster.generation + isinstance(verdict, Placement))
+        return verdict
+
+
+def _next(last: Placement, cycle: Cycle) -> Placement | None:
+    again, other = cycle.snapshot.by_name[last.node_name], last.as_good[0]
+    if cycle.spans_nodes or cycle.filter_promised(other) is not None:
+        return None
+    if cycle.filter_promised(again) is None:
+        score_again, score_other = cycle.score((again, other))
+        if score_again > score_other:
+            return last
+    return Placement(other.facts.name, last.feasible, last.as_good[1:])

@@ -1,0 +1,72 @@
+"""From a decision to a bound pod: its devices and volumes first, then the Binding."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from podling.controlplane.scheduler.device_binder import DeviceBinder
+from podling.controlplane.scheduler.node_info import NodeFacts
+from podling.controlplane.scheduler.plugins.dynamic_resources import DynamicResources
+from podling.controlplane.scheduler.plugins.plugin import Change, ClaimChange
+from podling.controlplane.scheduler.plugins.volume_binding import VolumeBinding
+from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.profiles import Listers, Profile
+from podling.controlplane.scheduler.volume_binder import VolumeBinder
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.control.informer import InformerFactory
+from podling.kube.objects import meta
+
+PreBind = Callable[[], Awaitable[None]]
+
+
+class Binder:
+    """Knows what pods claim, for the plug-ins (`listers`), and writes what was decided."""
+
+    def __init__(
+        self, client: Client, informers: InformerFactory, notify: Callable[[Change], None]
+    ) -> None:
+        """`notify` is called with what may help a pod that waits for a claim."""
+        self._client = client
+        self._notify = notify
+        self.volumes = VolumeBinder(client, informers)
+        self.devices = DeviceBinder(client, informers, notify)
+        self.listers = Listers(
+            self.volumes.prefilter, self.volumes.get, self.devices.get, self.devices.allocator_for
+        )
+
+    def subscribe(self) -> list[Callable[[], None]]:
+        """Returns what ends the subscriptions."""
+        ends = self.volumes.subscribe(lambda key: self._notify(ClaimChange(key)))
+        return ends + self.devices.subscribe()
+
+    async def wait_synced(self) -> None:
+        await self.volumes.wait_synced()
+        await self.devices.wait_synced()
+
+    def reserve(
+        self, pod: PodInfo, node: NodeFacts, profile: Profile, is_wanted: Callable[[], bool]
+    ) -> list[PreBind]:
+        """Set aside what the pod claims on the node; returns the steps for `pre_bind`."""
+        steps: list[PreBind] = []
+        if pod.resource_claims and profile.filters_by(DynamicResources.name):
+            steps.append(partial(self.devices.bind, pod, self.devices.assume(pod, node)))
+        if pod.claims and profile.filters_by(VolumeBinding.name):
+            bindings = self.volumes.assume(self.volumes.prefilter(pod), node)
+            if bindings is not None:
+                seconds = profile.volume_bind_timeout
+                steps.append(partial(self.volumes.bind, bindings, node.name, is_wanted, seconds))
+        return steps
+
+    async def pre_bind(self, steps: list[PreBind]) -> None:
+        """Run each to its end, as it releases what was set aside; raises the first error."""
+        for outcome in await asyncio.gather(*(step() for step in steps), return_exceptions=True):
+            if outcome is not None:
+                raise outcome
+
+    async def bind(self, pod: PodInfo, node_name: str) -> None:
+        """Raises the client's errors."""
+        namespace, name = meta.split_key(pod.key)
+        target = {"apiVersion": "v1", "kind": "Node", "name": node_name}
+        binding = {**pod.reference, "kind": "Binding", "target": target}
+        await self._client.create_subresource(kinds.POD, name, "binding", binding, namespace)

@@ -1,0 +1,178 @@
+"""The devices of all ResourceSlices, and which claims have them."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from podling.controlplane.scheduler.node_info import NodeFacts
+from podling.kube.objects import quantity
+from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE, node_term
+
+Amounts = Mapping[tuple[str, ...], int]
+"""In billionths. A key names a counter of a pool, or a capacity of a device."""
+
+
+class DeviceId(NamedTuple):
+    driver: str
+    pool: str
+    device: str
+
+    @classmethod
+    def of(cls, result: Object) -> "DeviceId":
+        """Of a DeviceRequestAllocationResult."""
+        return cls(result["driver"], result["pool"], result["device"])
+
+    def capacity_key(self, name: str) -> tuple[str, ...]:
+        return ("capacity", *self, name)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Device:
+    """One entry of a ResourceSlice."""
+
+    id: DeviceId
+    spec: Object
+    node_name: str
+    """The one node that it is attached to; empty if `node_selector` says which."""
+    node_selector: Object | None
+    """None: all nodes."""
+    taints: tuple[Object, ...]
+    """Those that keep claims away, its own and those of DeviceTaintRules."""
+    counters: Amounts
+    """What it takes of its pool while it is allocated."""
+    selected: dict[str, bool] = field(default_factory=dict)
+    """What CEL expressions have made of it."""
+
+    @property
+    def shared(self) -> bool:
+        """Whether several requests may each have a part of its capacity."""
+        return bool(self.spec.get("allowMultipleAllocations"))
+
+    def is_available_on(self, node: NodeFacts) -> bool:
+        return self.node_name == node.name if self.node_name else selects(self.node_selector, node)
+
+    def attribute(self, name: str) -> Object | None:
+        """By its full name; the driver may have left out its own domain."""
+        attributes: Mapping[str, Object] = self.spec.get("attributes") or {}
+        return attributes.get(name) or attributes.get(name.removeprefix(f"{self.id.driver}/"))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Pool:
+    """The newest generation of the slices that a driver publishes under one name."""
+
+    devices: tuple[Device, ...]
+    limits: Amounts
+    complete: bool
+    """Whether all its slices are there; until then nothing is allocated from it."""
+
+
+def selects(selector: Object | None, node: NodeFacts) -> bool:
+    """Whether a NodeSelector matches; None matches all nodes."""
+    return selector is None or any(
+        node_term(term).matches(node.name, node.labels) for term in selector["nodeSelectorTerms"]
+    )
+
+
+class Inventory:
+    """What is published at one moment."""
+
+    def __init__(self, slices: Iterable[Object] = (), taint_rules: Sequence[Object] = ()) -> None:
+        by_pool: defaultdict[tuple[str, str], list[Object]] = defaultdict(list)
+        for each in slices:
+            by_pool[each["spec"]["driver"], each["spec"]["pool"]["name"]].append(each["spec"])
+        self._pools: dict[str, list[Pool]] = {}
+        """By node; under "" those with devices that several nodes reach."""
+        for name in sorted(by_pool):
+            pool = _pool(by_pool[name], taint_rules)
+            nodes = {device.node_name for device in pool.devices}
+            for node in {""} if "" in nodes else nodes:
+                self._pools.setdefault(node, []).append(pool)
+
+    def pools(self, node_name: str) -> list[Pool]:
+        """Those that may have devices for the node."""
+        return [*self._pools.get(node_name, ()), *self._pools.get("", ())]
+
+
+class Allocations:
+    """Which claims have which devices. Access for administrators takes nothing."""
+
+    def __init__(self) -> None:
+        self._by_claim: dict[str, list[Object]] = {}
+        self._by_device: dict[DeviceId, list[Object]] = {}
+
+    def set(self, claim_key: str, allocation: Object | None) -> bool:
+        """The claim has this AllocationResult now; returns whether that frees a device."""
+        before = self._by_claim.pop(claim_key, [])
+        for result in before:
+            self._by_device[DeviceId.of(result)].remove(result)
+            if not self._by_device[DeviceId.of(result)]:
+                del self._by_device[DeviceId.of(result)]
+        results = ((allocation or {}).get("devices") or {}).get("results") or ()
+        for result in results:
+            if not result.get("adminAccess"):
+                self._by_claim.setdefault(claim_key, []).append(result)
+                self._by_device.setdefault(DeviceId.of(result), []).append(result)
+        return any(result not in results for result in before)
+
+    def is_allocated(self, device: Device) -> bool:
+        return device.id in self._by_device
+
+    def remaining(self, pool: Pool) -> Amounts:
+        """What is left of the pool's limits."""
+        left = Counter(pool.limits)
+        for device in filter(self.is_allocated, pool.devices):
+            left.subtract(device.counters)
+            for result in self._by_device[device.id]:
+                for name, amount in (result.get("consumedCapacity") or {}).items():
+                    left[device.id.capacity_key(name)] -= quantity.parse(amount).nanos
+        return left
+
+
+def _pool(specs: Sequence[Object], taint_rules: Sequence[Object]) -> Pool:
+    newest = max(spec["pool"].get("generation", 0) for spec in specs)
+    current = [spec for spec in specs if spec["pool"].get("generation", 0) == newest]
+    devices = tuple(
+        _device(spec, entry, taint_rules)
+        for spec in current
+        for entry in spec.get("devices") or ()
+        if not entry.get("bindingConditions")  # not waited for, so such a device is not offered
+    )
+    limits = {
+        device.id.capacity_key(name): quantity.parse(capacity["value"]).nanos
+        for device in devices
+        if device.shared
+        for name, capacity in (device.spec.get("capacity") or {}).items()
+    }
+    for spec in current:
+        limits.update(_counters(spec, spec.get("sharedCounters") or (), "name"))
+    return Pool(devices, limits, len(current) == current[0]["pool"]["resourceSliceCount"])
+
+
+def _device(spec: Object, entry: Object, taint_rules: Sequence[Object]) -> Device:
+    device_id = DeviceId(spec["driver"], spec["pool"]["name"], entry["name"])
+    place = entry if spec.get("perDeviceNodeSelection") else spec
+    taints = list(entry.get("taints") or ())
+    for rule in taint_rules:
+        selector = rule["spec"].get("deviceSelector")
+        if selector is not None and selector.items() <= device_id._asdict().items():
+            taints.append(rule["spec"]["taint"])
+    return Device(
+        device_id,
+        entry,
+        place.get("nodeName") or "",
+        place.get("nodeSelector"),
+        tuple(taint for taint in taints if taint["effect"] in (NO_SCHEDULE, NO_EXECUTE)),
+        _counters(spec, entry.get("consumesCounters") or (), "counterSet"),
+    )
+
+
+def _counters(spec: Object, counter_sets: Iterable[Object], name_field: str) -> Amounts:
+    pool = ("counter", spec["driver"], spec["pool"]["name"])
+    return {
+        (*pool, each[name_field], name): quantity.parse(counter["value"]).nanos
+        for each in counter_sets
+        for name, counter in each["counters"].items()
+    }

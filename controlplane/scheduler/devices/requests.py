@@ -1,0 +1,118 @@
+"""What a ResourceClaim asks for, and which devices would do."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from podling.controlplane.scheduler.devices.inventory import Device
+from podling.kube.cel import device_selectors
+from podling.kube.cel.errors import CelCompileError, CelEvaluationError, CelUnavailable
+from podling.kube.objects import meta, quantity, resource_lists
+from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import tolerates, tolerations
+from podling.kube.objects.quantity import Quantity
+from podling.kube.objects.resource_lists import ResourceList
+
+
+class ClaimError(Exception):
+    """The claim cannot be allocated as it is, on any node; the text says why."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Request:
+    """A request for `exactly` some devices, or one alternative of `firstAvailable`."""
+
+    claim: Object
+    name: str
+    """`gpu`, or `gpu/large` for an alternative."""
+    spec: Object
+    device_class: Object
+
+    @property
+    def count(self) -> int | None:
+        """None: all that it selects."""
+        return None if self.spec.get("allocationMode") == "All" else self.spec.get("count", 1)
+
+    @property
+    def admin_access(self) -> bool:
+        return bool(self.spec.get("adminAccess"))
+
+    def is_subject_to(self, rule: Object) -> bool:
+        """Whether a constraint or a configuration of its claim applies to it."""
+        named = rule.get("requests")
+        return not named or self.name in named or self.name.partition("/")[0] in named
+
+    def selects(self, device: Device) -> bool:
+        """By the selectors of its class, its own, and the capacity. Raises ClaimError."""
+        return (
+            _selected(self.device_class["spec"], device, f"class {meta.name(self.device_class)}")
+            and _selected(self.spec, device, f"claim {meta.key(self.claim)}")
+            and self.share_of(device) is not None
+        )
+
+    def tolerates(self, device: Device) -> bool:
+        return all(tolerates(tolerations(self.spec), taint) for taint in device.taints)
+
+    def share_of(self, device: Device) -> ResourceList | None:
+        """What it would consume of each capacity of the device; None if that is too small."""
+        wanted = resource_lists.parse((self.spec.get("capacity") or {}).get("requests"))
+        share = {}
+        for name, capacity in (device.spec.get("capacity") or {}).items():
+            amount = _consumed(wanted.pop(name, None), capacity)
+            if amount is None or amount > quantity.parse(capacity["value"]):
+                return None
+            share[name] = amount
+        return None if wanted else share
+
+
+def requests_of(claim: Object, class_of: Callable[[str], Object | None]) -> list[list[Request]]:
+    """For each request its alternatives, the preferred one first. Raises ClaimError."""
+
+    def request(name: str, spec: Object) -> Request:
+        class_name = spec["deviceClassName"]
+        device_class = class_of(class_name)
+        if device_class is None:
+            raise ClaimError(f"request {name}: device class {class_name} does not exist")
+        if spec.get("derivedAttributes"):
+            raise ClaimError(f"request {name}: derivedAttributes are not supported")
+        return Request(claim, name, spec, {"spec": {}, **device_class})
+
+    return [
+        [request(f"{each['name']}/{one['name']}", one) for one in each.get("firstAvailable") or ()]
+        or [request(each["name"], each["exactly"])]
+        for each in device_claim(claim).get("requests") or ()
+    ]
+
+
+def device_claim(claim: Object) -> Object:
+    """`spec.devices`: requests, constraints and configuration."""
+    return (claim.get("spec") or {}).get("devices") or {}
+
+
+def _selected(spec: Object, device: Device, owner: str) -> bool:
+    for index, selector in enumerate(spec.get("selectors") or ()):
+        expression = selector["cel"]["expression"]
+        if expression not in device.selected:
+            try:
+                found = device_selectors.selects(expression, device.id.driver, device.spec)
+            except (CelCompileError, CelEvaluationError, CelUnavailable) as error:
+                text = f"{owner}: selector #{index}: CEL runtime error: {error}"
+                raise ClaimError(text) from None
+            device.selected[expression] = found
+        if not device.selected[expression]:
+            return False
+    return True
+
+
+def _consumed(wanted: Quantity | None, capacity: Object) -> Quantity | None:
+    """`wanted`, rounded up to what the device's policy allows; None if it is too much."""
+    policy = capacity.get("requestPolicy") or {}
+    if wanted is None:
+        return quantity.parse(policy.get("default") or capacity["value"])
+    if values := policy.get("validValues"):
+        return min((each for each in map(quantity.parse, values) if each >= wanted), default=None)
+    if not (valid := resource_lists.parse(policy.get("validRange"))):
+        return wanted
+    amount = max(wanted, valid["min"])
+    if step := valid.get("step"):
+        amount += Quantity((valid["min"] - amount).nanos % step.nanos)
+    return amount if amount <= valid.get("max", amount) else None

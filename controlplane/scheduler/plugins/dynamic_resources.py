@@ -1,0 +1,125 @@
+"""A pod goes where its ResourceClaims have their devices, or can get them. Texts are upstream's."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from podling.controlplane.scheduler.devices.allocator import Allocator, Choice, SearchTooLongError
+from podling.controlplane.scheduler.devices.inventory import selects
+from podling.controlplane.scheduler.devices.requests import ClaimError, Request, requests_of
+from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
+from podling.controlplane.scheduler.plugins.plugin import (
+    ACCEPTED,
+    Change,
+    DeviceChange,
+    GetObject,
+    Plugin,
+    PodRejected,
+    fewest_is_best,
+)
+from podling.controlplane.scheduler.pod_info import PodClaim, PodInfo
+from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.kube import kinds
+from podling.kube.objects import meta, resource_claims
+from podling.kube.objects.meta import Object
+
+CANNOT_ALLOCATE: Final = "cannot allocate all claims"
+ELSEWHERE: Final = "resourceclaim not available on the node"
+TIMED_OUT: Final = "timed out trying to allocate devices"
+ADMIN_ACCESS: Final = "resource.kubernetes.io/admin-access"
+"""The label of the namespaces whose claims may have devices that are in use."""
+MAX_TIMEOUTS: Final = 3
+"""Nodes on which the search was too long, after which it is tried on no further one."""
+
+
+@dataclass(slots=True)
+class PodDevices:
+    """The claims of one pod."""
+
+    claims: list[Object]
+    requests: list[list[Request]]
+    """Of those that are not allocated yet."""
+    chosen: dict[str, list[Choice]] = field(default_factory=dict)
+    """By the nodes that `filter` has accepted."""
+    timeouts: int = 0
+
+
+def pod_devices(pod: PodInfo, get: GetObject) -> PodDevices:
+    """Raises PodRejected."""
+    claims = [_claim(pod, wanted, get) for wanted in dict.fromkeys(pod.resource_claims)]
+    try:
+        requests = [
+            alternatives
+            for claim in claims
+            if resource_claims.allocation(claim) is None
+            for alternatives in requests_of(claim, partial(get, kinds.DEVICE_CLASS))
+        ]
+    except ClaimError as error:
+        raise PodRejected(str(error)) from None
+    is_admin = pod.namespace_labels.get(ADMIN_ACCESS) == "true"
+    if not is_admin and any(first.admin_access for first, *_ in requests):
+        needed = f"the `{ADMIN_ACCESS}: true` label on the containing namespace"
+        raise PodRejected(f"admin access to devices requires {needed}")
+    return PodDevices(claims, requests)
+
+
+def _claim(pod: PodInfo, wanted: PodClaim, get: GetObject) -> Object:
+    if not wanted.name:
+        raise PodRejected(f'pod "{pod.key}": ResourceClaim not created yet')
+    key = meta.join_key(pod.namespace, wanted.name)
+    claim = get(kinds.RESOURCE_CLAIM, key)
+    if claim is None:
+        raise PodRejected(f'could not find ResourceClaim "{key}"')
+    if meta.is_deleting(claim):
+        raise PodRejected(f'resourceclaim "{wanted.name}" is being deleted')
+    if wanted.ephemeral and (meta.controller_of(claim) or {}).get("uid") != pod.uid:
+        text = f"ResourceClaim {key} was not created for pod {pod.key} (pod is not owner)"
+        raise PodRejected(text)
+    others = [each for each in resource_claims.consumers(claim) if each["uid"] != pod.uid]
+    if len(others) >= resource_claims.MAX_CONSUMERS:
+        raise PodRejected("resourceclaim in use")
+    return claim
+
+
+class DynamicResources(Plugin[PodDevices]):
+    name = "DynamicResources"
+    helped_by_preemption = False
+
+    def __init__(self, get: GetObject, allocator_for: Callable[[NodeFacts], Allocator]) -> None:
+        self._get = get
+        self._allocator_for = allocator_for
+
+    def prepare(self, pod: PodInfo, snapshot: Snapshot) -> PodDevices | None:
+        return pod_devices(pod, self._get) if pod.resource_claims else None
+
+    def filter(self, state: PodDevices, node: NodeInfo) -> Sequence[str]:
+        for allocation in filter(None, map(resource_claims.allocation, state.claims)):
+            if not selects(allocation.get("nodeSelector"), node.facts):
+                return (ELSEWHERE,)
+        if state.timeouts == MAX_TIMEOUTS:
+            return (TIMED_OUT,)
+        try:
+            chosen = self._allocator_for(node.facts).allocate(state.requests)
+        except ClaimError as error:
+            return (str(error),)
+        except SearchTooLongError:
+            state.timeouts += 1
+            return (TIMED_OUT,)
+        if chosen is None:
+            return (CANNOT_ALLOCATE,)
+        state.chosen[node.facts.name] = chosen
+        return ACCEPTED
+
+    def score(self, state: PodDevices, nodes: Sequence[NodeInfo]) -> list[float] | None:
+        """The earlier the alternatives of `firstAvailable` that a node has, the better."""
+        ranks = {each: rank for listed in state.requests for rank, each in enumerate(listed)}
+        chosen = (state.chosen.get(node.facts.name, ()) for node in nodes)
+        return fewest_is_best([sum(ranks[request] for request in dict(each)) for each in chosen])
+
+    def woken_by(self, pod: PodInfo, change: Change) -> bool:
+        if not isinstance(change, DeviceChange):
+            return super().woken_by(pod, change)
+        return not change.key or any(
+            change.key == meta.join_key(pod.namespace, claim.name) for claim in pod.resource_claims
+        )

@@ -1,0 +1,49 @@
+"""A volume that is labelled with a zone or a region is of use only on the nodes there."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from podling.controlplane.scheduler.node_info import NodeInfo
+from podling.controlplane.scheduler.plugins.plugin import (
+    ACCEPTED,
+    Change,
+    ClaimChange,
+    GetObject,
+    Plugin,
+)
+from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.kube import kinds
+from podling.kube.objects import meta
+
+NO_ZONE: Final = "node(s) had no available volume zone"
+LABELS: Final = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+
+Zones = list[tuple[str, list[str]]]
+"""Labels, each with the values that one volume allows."""
+
+
+class VolumeZone(Plugin[Zones]):
+    name = "VolumeZone"
+    helped_by_preemption = False
+
+    def __init__(self, get: GetObject) -> None:
+        self._get = get
+
+    def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Zones | None:
+        zones: Zones = []
+        for key in pod.claim_keys:
+            claim = self._get(kinds.PERSISTENT_VOLUME_CLAIM, key) or {"spec": {}}
+            volume = self._get(kinds.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
+            labels = meta.labels(volume or {})
+            zones += [(label, labels[label].split("__")) for label in LABELS if label in labels]
+        return zones or None
+
+    def filter(self, state: Zones, node: NodeInfo) -> Sequence[str]:
+        """A node without these labels is taken to be of a cluster with one zone."""
+        labels = node.facts.labels
+        elsewhere = any(labels.get(label) not in values for label, values in state)
+        return (NO_ZONE,) if elsewhere and labels.keys() & LABELS else ACCEPTED
+
+    def woken_by(self, pod: PodInfo, change: Change) -> bool:
+        return isinstance(change, ClaimChange) or super().woken_by(pod, change)

@@ -1,0 +1,64 @@
+"""The expressions by which DeviceClasses and ResourceClaims select devices.
+
+    device.driver == "gpu.example.com"
+        && device.capacity["gpu.example.com"].memory.compareTo(quantity("16Gi")) >= 0
+
+Source: the API reference of CELDeviceSelector (resource.k8s.io/v1).
+"""
+
+import re
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import Any
+
+from podling.kube.cel import bindings
+from podling.kube.cel.errors import CelEvaluationError
+from podling.kube.cel.functions import quantities, semantic_versions
+from podling.kube.cel.program import Program, compile_rule
+from podling.kube.objects import quantity
+from podling.kube.objects.meta import Object
+
+_INDEX = re.compile(r"""\[\s*["']([^"']+)["']\s*\]""")
+
+
+@lru_cache(maxsize=256)
+def compile_selector(expression: str) -> Program:
+    """Raises CelCompileError and CelUnavailable."""
+    return compile_rule(expression, {"device": "dyn"}, extensions=("bindings",))
+
+
+def selects(expression: str, driver: str, device: Object) -> bool:
+    """Whether it is true of an entry of a ResourceSlice.
+
+    Raises CelEvaluationError, and as `compile_selector`.
+    """
+
+    def by_domain(field: str, convert: Callable[[Object], Any]) -> Mapping[str, Object]:
+        # A domain that the device knows nothing of is empty, not an error.
+        found: dict[str, Object] = {domain: {} for domain in _INDEX.findall(expression)}
+        for name, value in (device.get(field) or {}).items():
+            domain, _, identifier = name.rpartition("/")
+            found.setdefault(domain or driver, {})[identifier] = convert(value)
+        return found
+
+    variable = {
+        "driver": driver,
+        "allowMultipleAllocations": bool(device.get("allowMultipleAllocations")),
+        "attributes": by_domain("attributes", _attribute),
+        "capacity": by_domain("capacity", _capacity),
+    }
+    result = compile_selector(expression).evaluate({"device": variable})
+    if not isinstance(result, bool):
+        raise CelEvaluationError(f"the result {result!r} could not be converted to bool")
+    return result
+
+
+def _attribute(attribute: Object) -> Any:
+    if "version" in attribute:
+        version = semantic_versions.parse(attribute["version"])
+        return bindings.dump(version, semantic_versions.TYPE.name)
+    return next(iter(attribute.values()))
+
+
+def _capacity(capacity: Object) -> Any:
+    return bindings.dump(quantity.parse(capacity["value"]), quantities.TYPE.name)

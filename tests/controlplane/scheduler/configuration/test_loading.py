@@ -1,0 +1,137 @@
+"""What a KubeSchedulerConfiguration changes, seen by where a pod goes; and what is refused."""
+
+from random import Random
+
+import pytest
+
+from podling.controlplane.scheduler.configuration.loading import load
+from podling.controlplane.scheduler.configuration.schema import ConfigurationError
+from podling.controlplane.scheduler.decide import Placement, decide
+from podling.controlplane.scheduler.profiles import Listers, Profile
+from podling.controlplane.scheduler.snapshot import Snapshot
+from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile
+
+HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+PEAK = "[{utilization: 0, score: 0}, {utilization: 50, score: 10}, {utilization: 100, score: 0}]"
+FAST = "{matchExpressions: [{key: disk, operator: In, values: [ssd]}]}"
+ON_FAST = f"requiredDuringSchedulingIgnoredDuringExecution: {{nodeSelectorTerms: [{FAST}]}}"
+BY_DISK = "defaultConstraints: [{maxSkew: 1, topologyKey: disk, whenUnsatisfiable: DoNotSchedule}]"
+
+
+def profile(fields: str) -> Profile:
+    (found,) = load(f"{HEAD}profiles: [{{{fields}}}]").profiles(Listers())
+    return found
+
+
+def args(plugin: str, fields: str) -> str:
+    return f"pluginConfig: [{{name: {plugin}, args: {{{fields}}}}}]"
+
+
+def strategy(fields: str) -> str:
+    return args("NodeResourcesFit", f"scoringStrategy: {{{fields}}}")
+
+
+def ratio(shape: str) -> str:
+    return strategy(f"type: RequestedToCapacityRatio, requestedToCapacityRatio: {{shape: {shape}}}")
+
+
+def weights(found: Profile) -> dict[str, int]:
+    return {each.plugin.name: each.weight for each in found.plugins if each.weight}
+
+
+@pytest.mark.parametrize(
+    ("fields", "node"),
+    [
+        ("", "empty"),
+        (strategy("type: MostAllocated"), "full"),
+        (ratio(PEAK), "half"),
+        (args("NodeAffinity", f"addedAffinity: {{{ON_FAST}}}"), "half"),
+        (args("PodTopologySpread", f"defaultingType: List, {BY_DISK}"), "half"),
+        ("plugins: {filter: {disabled: [{name: NodeUnschedulable}]}}", "cordoned"),
+        ("plugins: {multiPoint: {disabled: [{name: NodeUnschedulable}]}}", "cordoned"),
+    ],
+)
+def test_a_profile_decides_where_a_pod_goes(fields: str, node: str) -> None:
+    def cores(count: int) -> dict[str, str]:
+        return {"cpu": str(count), "memory": f"{2 * count}Gi"}
+
+    nodes = (
+        a_node("empty"),
+        a_node("half", [a_pod("a", requests=cores(1))], labels={"disk": "ssd"}),
+        a_node("full", [a_pod("b", requests=cores(3))]),
+        a_node("cordoned", cpu="40", memory="80Gi", unschedulable=True),
+    )
+    pod = a_pod(requests=cores(1), owner="web")
+    verdict = decide(pod, Snapshot.of(nodes), profile(fields), Random(1))
+    assert isinstance(verdict, Placement)
+    assert verdict.node_name == node
+
+
+def test_an_extension_point_overrides_multi_point_and_that_the_defaults() -> None:
+    defaults = weights(a_profile())
+    assert weights(profile("plugins: null")) == defaults
+    multi_point = "enabled: [{name: ImageLocality, weight: 5}, {name: NodeAffinity, weight: 7}]"
+    score = "enabled: [{name: NodeAffinity, weight: 9}]"
+    both = profile(f"plugins: {{multiPoint: {{{multi_point}}}, score: {{{score}}}}}")
+    assert weights(both) == defaults | {"ImageLocality": 5, "NodeAffinity": 9}
+    only = profile(f"plugins: {{score: {{disabled: [{{name: '*'}}], {score}}}}}")
+    assert weights(only) == {"NodeAffinity": 9}
+    assert only.filters_by("NodeResourcesFit")
+    assert only.preempts
+    assert not profile("plugins: {postFilter: {disabled: [{name: '*'}]}}").preempts
+
+
+def test_profiles_inherit_the_percentage_and_what_has_no_effect_is_reported() -> None:
+    config = load(
+        f"{HEAD}percentageOfNodesToScore: 50\nleaderElection: {{leaderElect: false}}\n"
+        "profiles: [{schedulerName: a}, {schedulerName: b, percentageOfNodesToScore: 20}]"
+    )
+    found = [each.feasible_nodes_to_find(1000) for each in config.profiles(Listers())]
+    assert found == [500, 200]
+    assert [text.partition(":")[0] for text in config.warnings] == ["leaderElection", "profiles"]
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("", "Expected `object`"),
+        ("{", "error converting YAML"),
+        (HEAD.replace("/v1", "/v1beta1"), "apiVersion: "),
+        (HEAD + "percentageOfNodesToScore: 101", "percentageOfNodesToScore: Expected `int` <= 100"),
+        (HEAD + "podInitialBackoffSeconds: 11", "podMaxBackoffSeconds: must be greater"),
+        (HEAD + "extenders: [{urlPrefix: x}]", "extenders: "),
+        (HEAD + "profiles: [{schedulerName: a}, {}]", "profiles[1].schedulerName: Required"),
+        (HEAD + "profiles: [&a {schedulerName: a}, *a]", "profiles[1].schedulerName: Duplicate"),
+    ],
+)
+def test_a_bad_file_is_refused_with_the_path(text: str, error: str) -> None:
+    with pytest.raises(ConfigurationError) as raised:
+        load(text)
+    assert str(raised.value).startswith(error)
+
+
+STRATEGY = ".pluginConfig[0].args.scoringStrategy"
+
+
+@pytest.mark.parametrize(
+    ("fields", "error"),
+    [
+        ("plugin: {}", ": Object contains unknown field `plugin`"),
+        ("plugins: {scores: {}}", ".plugins.scores: unknown extension point"),
+        ("plugins: {score: {enabled: [{name: Best}]}}", ".plugins.score.enabled[0].name: "),
+        ("plugins: {score: {enabled: [{name: NodePorts}]}}", ".plugins.score.enabled[0].name: "),
+        ("plugins: {multiPoint: {disabled: [{name: '*'}]}}", ".plugins.queueSort: PrioritySort"),
+        ("plugins: {preBind: {disabled: [{name: VolumeBinding}]}}", ".plugins.preBind: "),
+        (args("NodePorts", "ports: 3"), ".pluginConfig[0].args: "),
+        (args("NodeAffinity", f"addedAffinity: {{{ON_FAST}}}".replace(" In", " Is")), ".pluginC"),
+        (args("PodTopologySpread", BY_DISK), ".pluginConfig[0].args.defaultingType: "),
+        (strategy("type: Fullest"), f"{STRATEGY}.type: "),
+        (strategy("resources: [{name: cpu, weight: 101}]"), f"{STRATEGY}.resources[0].weight: "),
+        (ratio("[]"), f"{STRATEGY}.requestedToCapacityRatio.shape: "),
+        (ratio("[{}, {}]"), f"{STRATEGY}.requestedToCapacityRatio.shape[1].utilization: "),
+    ],
+)
+def test_a_bad_profile_is_refused_with_the_path(fields: str, error: str) -> None:
+    with pytest.raises(ConfigurationError) as raised:
+        profile(fields)
+    assert str(raised.value).startswith(f"profiles[0]{error}")
