@@ -146,6 +146,8 @@ class VolumeBinder:
         name, found = meta.name(claim), self._claims.get(meta.key(claim))
         if found is None or meta.uid(found) != meta.uid(claim):
             raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" not found')
+        if meta.is_deleting(found):
+            raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" is being deleted')
         if volumes.is_bound(found):
             return True
         is_current = int(meta.resource_version(found)) >= int(meta.resource_version(claim))

@@ -188,5 +188,5 @@ async def test_a_pod_is_scheduled_again_when_its_volume_cannot_be_made(client: C
         await client.patch(claims, "data", reset, "default")
         await until(lambda: selected() == "n2", "the scheduler selects another node", selected)
         await client.delete(claims, "data", "default")
-        text = '0/1 nodes are available: persistentvolumeclaim "data" not found.'
+        text = '0/1 nodes are available: persistentvolumeclaim "data" is being deleted.'
         await refused(client, "db", text)
