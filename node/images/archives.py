@@ -48,7 +48,7 @@ def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
         manifest = descriptors.manifest(store.blob(image.manifest.digest).read_bytes())
         layers = [layer.digest for layer in manifest.layers]
         blobs |= dict.fromkeys([image.manifest.digest, image.id, *layers])
-        short = [references.familiar(references.parse(name)) for name in image.names]
+        short = [references.familiar(references.parse(name)) for name in image.tags]
         listed.append(
             {"Config": _path(image.id), "RepoTags": short, "Layers": [_path(d) for d in layers]}
         )
@@ -91,7 +91,9 @@ def _load_layout(store: ImageStore, folder: Path, given: str) -> Iterator[Image]
         for blob in (manifest.config, *manifest.layers):
             _copy_blob(store, folder / _path(blob.digest), blob.digest)
         names = [annotations[key] for key in FULL_NAMES if key in annotations]
-        yield store.name(_name(given or next(iter(names), "")), _add_manifest(store, content))
+        yield store.name(
+            _name(given or next(iter(names), "")), _add_manifest(store, content), pinned=True
+        )
 
 
 def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]:
@@ -113,7 +115,7 @@ def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]
         }
         added = _add_manifest(store, json.dumps(manifest).encode())
         for name in [given] if given else entry.get("RepoTags") or [""]:
-            yield store.name(_name(name), added)
+            yield store.name(_name(name), added, pinned=True)
 
 
 def _add_manifest(store: ImageStore, content: bytes) -> Descriptor:

@@ -18,7 +18,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
@@ -28,6 +28,8 @@ from podling.node.images.references import Reference
 
 NAME: Final = "org.opencontainers.image.ref.name"
 """The annotation in which a layout keeps names; ours are complete ones."""
+
+PINNED: Final = "io.cri-containerd.pinned"
 
 FOLDER_NAME: Final = 16
 """Characters of a chain id that name a layer's folder: an overlay mount takes 4 KiB of names."""
@@ -40,36 +42,48 @@ class Image:
     id: str
     """The digest of its configuration, as container engines name images."""
     names: tuple[str, ...]
-    """Complete references by tag."""
+    """Complete references: by tag, or by the digest that it was pulled with."""
     manifest: Descriptor
     config: ImageConfig
     size: int
     """Bytes, compressed."""
     layers: tuple[Path, ...]
     """The unpacked layers, the highest first."""
+    pinned: bool = False
+    """It was loaded from a file and cannot be pulled again, so no kubelet collects it."""
+
+    @property
+    def tags(self) -> tuple[str, ...]:
+        return tuple(name for name in self.names if "@" not in name)
 
     @property
     def digests(self) -> tuple[str, ...]:
         """The repositories it is known in, by digest."""
-        found = {references.parse(name).name for name in self.names}
-        return tuple(f"{name}@{self.manifest.digest}" for name in sorted(found))
+        found = map(references.parse, self.names)
+        return tuple(sorted({str(each.at(each.digest or self.manifest.digest)) for each in found}))
 
 
 class ImageStore:
     """A folder with images; it is made when the first one comes."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder = folder
+        self.folder = folder
 
     def images(self) -> list[Image]:
         """All of them, each once whatever its names."""
         names: dict[str, list[str]] = {}
         entries: dict[str, Descriptor] = {}
+        pinned = set()
         for entry in self._index():
             found = descriptors.descriptor(entry)
             entries[found.digest] = found
             names.setdefault(found.digest, []).append(entry["annotations"][NAME])
-        return [self._image(entries[digest], tuple(names[digest])) for digest in entries]
+            if PINNED in entry["annotations"]:
+                pinned.add(found.digest)
+        return [
+            replace(self._image(entries[digest], tuple(names[digest])), pinned=digest in pinned)
+            for digest in entries
+        ]
 
     def find(self, text: str) -> Image | None:
         """By name, by digest in a repository, or by id, with or without `sha256:`."""
@@ -85,18 +99,19 @@ class ImageStore:
                     return image
         return None
 
-    def name(self, reference: Reference, manifest: Descriptor) -> Image:
+    def name(self, reference: Reference, manifest: Descriptor, *, pinned: bool = False) -> Image:
         """Let a name mean an image whose blobs are here; unpacks it first.
 
         Raises InvalidImage and OSError; then nothing changes.
         """
-        tagged = str(Reference(reference.registry, reference.repository, reference.tag))
+        # A digest may be that of an index, and says nothing of what the tag beside it means.
+        name = str(reference.at(reference.digest) if reference.digest else reference)
         self._unpack(manifest)
         with self._changing() as entries:
-            kept = [entry for entry in entries if entry["annotations"][NAME] != tagged]
-            annotations = {NAME: tagged}
+            kept = [entry for entry in entries if entry["annotations"][NAME] != name]
+            annotations = {NAME: name} | ({PINNED: "pinned"} if pinned else {})
             entries[:] = [*kept, {**_fields(manifest), "annotations": annotations}]
-        return self._image(manifest, (tagged,))
+        return self._image(manifest, (name,))
 
     def remove(self, image: Image) -> None:
         """Forget an image with all its names, and remove what no other one needs."""
@@ -112,15 +127,15 @@ class ImageStore:
 
     def hold(self, image: Image, record: Path) -> None:
         """Keep an image's layers, whatever happens to its names, while the file `record` exists."""
-        holder = self._folder / "holders" / record.name
+        holder = self.folder / "holders" / f"{record.stem}-{image.id[-FOLDER_NAME:]}"
         holder.parent.mkdir(mode=0o755, exist_ok=True)
         holder.write_text(json.dumps({**_fields(image.manifest), "record": str(record)}))
 
     @contextlib.contextmanager
     def fetching(self) -> Iterator[None]:
         """Blobs that come in meanwhile stay, though no image has them yet."""
-        self._folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        with (self._folder / ".fetching").open("w") as lock:
+        self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
+        with (self.folder / ".fetching").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_SH)
             yield
 
@@ -133,7 +148,7 @@ class ImageStore:
         algorithm, _, value = digest.partition(":")
         if algorithm != "sha256" or not value.isalnum():
             raise InvalidImage(f"unsupported digest {digest}")
-        return self._folder / "blobs" / algorithm / value
+        return self.folder / "blobs" / algorithm / value
 
     @contextlib.contextmanager
     def new_blob(self, digest: str) -> Iterator[BinaryIO]:
@@ -165,7 +180,7 @@ class ImageStore:
 
     def usage(self) -> tuple[int, int]:
         """Bytes and inodes of all that is here."""
-        found = [os.lstat(path) for path in self._folder.rglob("*")]
+        found = [os.lstat(path) for path in self.folder.rglob("*")]
         return sum(status.st_blocks * 512 for status in found), len(found)
 
     # Layers.
@@ -189,7 +204,7 @@ class ImageStore:
     def _layer_folders(self, diff_ids: Sequence[str]) -> list[Path]:
         """The lowest first."""
         return [
-            self._folder / "layers" / chain_id.removeprefix("sha256:")[:FOLDER_NAME]
+            self.folder / "layers" / chain_id.removeprefix("sha256:")[:FOLDER_NAME]
             for chain_id in descriptors.chain_ids(diff_ids)
         ]
 
@@ -229,19 +244,19 @@ class ImageStore:
 
     @property
     def _index_path(self) -> Path:
-        return self._folder / "index.json"
+        return self.folder / "index.json"
 
     @contextlib.contextmanager
     def _changing(self) -> Iterator[list[dict[str, Any]]]:
         """The index's entries, to be changed; written when the block ends."""
-        self._folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        with (self._folder / ".lock").open("w") as lock:
+        self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
+        with (self.folder / ".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             entries = self._index()
             yield entries
-            (self._folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}\n')
+            (self.folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}\n')
             document = {"schemaVersion": 2, "mediaType": descriptors.INDEX, "manifests": entries}
-            beside = self._folder / ".index.json"
+            beside = self.folder / ".index.json"
             beside.write_text(json.dumps(document, indent=2) + "\n")
             beside.replace(self._index_path)
 
@@ -253,20 +268,20 @@ class ImageStore:
             manifest = descriptors.manifest(self.blob(image.manifest.digest).read_bytes())
             blobs |= {image.manifest.digest, image.id, *(layer.digest for layer in manifest.layers)}
             folders |= {*image.layers}
-        with (self._folder / ".fetching").open("w") as lock:
+        with (self.folder / ".fetching").open("w") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 return  # The next removal finds what is left.
-            for path in (self._folder / "blobs" / "sha256").glob("[!.]*"):
+            for path in (self.folder / "blobs" / "sha256").glob("[!.]*"):
                 if f"sha256:{path.name}" not in blobs:
                     path.unlink()
-            for path in (self._folder / "layers").glob("[!.]*"):
+            for path in (self.folder / "layers").glob("[!.]*"):
                 if path not in folders:
                     shutil.rmtree(path, ignore_errors=True)
 
     def _held(self) -> Iterator[Mapping[str, Any]]:
-        for path in (self._folder / "holders").glob("*"):
+        for path in (self.folder / "holders").glob("*"):
             holder = json.loads(path.read_text())
             if Path(holder["record"]).exists():
                 yield holder

@@ -55,7 +55,9 @@ class Registry:
     async def manifest(self, wanted: str) -> tuple[Descriptor, bytes]:
         """A manifest or an index by tag or digest. Raises RegistryError."""
         async with self._get(f"manifests/{wanted}", {"Accept": _ACCEPT}) as response:
-            content = await response.content.read(MANIFEST_LIMIT + 1)
+            content = b""
+            while block := await response.content.read(MANIFEST_LIMIT + 1 - len(content)):
+                content += block
         if len(content) > MANIFEST_LIMIT:
             raise RegistryError(f"the manifest of {self._reference} is over {MANIFEST_LIMIT} bytes")
         digest = descriptors.digest_of(content)

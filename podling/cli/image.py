@@ -34,8 +34,8 @@ SCANNERS = {"trivy": ("image", "--input"), "grype": ()}
 def image() -> None:
     """The images that pods run.
 
-    Nodes started by root pull images and run them in their own files. Everywhere, a name can also
-    stand for a program of this machine, which starts at once.
+    Nodes pull images and run them in their own files, except at the isolation level "process".
+    Everywhere, a name can also stand for a program of this machine, which starts at once.
     """
 
 
@@ -115,7 +115,7 @@ def remove(layout: Layout, name: str) -> None:
     with _reported():
         if (found := store.find(name)) is None:
             ImageTable(layout).remove(name)
-        elif name.removeprefix("sha256:") in found.id:
+        elif "@" in name or found.id in (name, f"sha256:{name}"):
             store.remove(found)
         else:
             store.untag(found, str(references.parse(name)))

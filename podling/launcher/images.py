@@ -3,7 +3,7 @@
     nginx:1.27: [/usr/sbin/nginx, -g, "daemon off;"]
     shop/cart: [/srv/cart/.venv/bin/python, -m, cart]
 
-There is no registry to pull from: an image is a name, with or without a tag, for a command and its
+A mapped image is never pulled: it is a name, with or without a tag, for a command and its
 arguments. A container's own `command` replaces it, as it replaces an image's ENTRYPOINT.
 """
 

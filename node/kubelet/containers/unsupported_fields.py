@@ -67,6 +67,9 @@ def _container_wishes(pod: Object, spec: Object) -> Iterator[Row]:
     confined = _profile(context, "appArmor") == "RuntimeDefault"
     yield Feature.SECURITY_MODULES, "appArmorProfile", confined
     for mount in spec.get("volumeMounts") or ():
+        if not mount["name"].startswith(pod_spec.API_ACCESS):
+            yield Feature.NAMESPACES, f"mountPath {mount['mountPath']}", True
+            yield Feature.NAMESPACES, "readOnly of a volume", mount.get("readOnly")
         propagates = mount.get("mountPropagation") not in (None, "None")
         yield Feature.MOUNT_PROPAGATION, "mountPropagation", propagates
 

@@ -58,7 +58,8 @@ class ContainerStart:
             if problem := security_context.breaks_non_root(pod, self._spec, image):
                 raise self._failed(CONFIG_ERROR, problem)
             variables = await self._environment()
-            with tools.volumes.mounts(pod, self._spec, variables) as mounts:
+            pin = tools.facts.mounts_files_at(handler)
+            with tools.volumes.mounts(pod, self._spec, variables, pin=pin) as mounts:
                 await self._complete(mounts)
                 container_id = await self._create(self._config(image, variables, mounts))
                 await self._run(container_id)

@@ -18,6 +18,8 @@ from podling.node.kubelet.volumes.object_source import ObjectSource
 
 SUBSTITUTION: Final = "podling.io/runs-on-node"
 """Our runtime's annotation of an image that it could not pull, with the reason."""
+STAND_IN: Final = "podling.io/stand-in"
+"""Another: the program of the node that runs in the place of an official image."""
 
 #: (type, reason, message) of an Event about the container.
 Report = Callable[[str, str, str], None]
@@ -51,7 +53,7 @@ class ImagePuller:
                 present = await self._runtime.image(wanted)
                 if present is not None:
                     text = f'Container image "{image}" already present on machine'
-                    report("Normal", "Pulled", text)
+                    _report_use(present, text, report)
                     return present
             if policy == "Never":
                 text = f'Container image "{image}" is not present with pull policy of Never'
@@ -71,13 +73,9 @@ class ImagePuller:
         began = self._clock()
         await self._pull_with_any(wanted, await self._credentials(pod, image), sandbox)
         pulled = await self._runtime.image(wanted) or cri.Image()
-        if reason := pulled.spec.annotations.get(SUBSTITUTION):
-            text = f'Image "{image}" cannot be pulled, so its command runs on this node: {reason}'
-            report("Warning", "ImageNotPulled", text)
-            return pulled
         took = f"{(self._clock() - began) * 1000:.0f}ms"
         text = f'Successfully pulled image "{image}" in {took} ({took} including waiting). '
-        report("Normal", "Pulled", f"{text}Image size: {pulled.size} bytes.")
+        _report_use(pulled, f"{text}Image size: {pulled.size} bytes.", report)
         return pulled
 
     async def _pull_with_any(
@@ -101,6 +99,20 @@ class ImagePuller:
         except (ApiError, TransportError):
             return []  # The registry says whether they were needed.
         return pull_secrets.credentials(image, secrets, sources)
+
+
+def _report_use(image: cri.Image, usual: str, report: Report) -> None:
+    """Say what will run; `usual` if it is the image itself."""
+    name, program = image.spec.image, image.spec.annotations.get(STAND_IN)
+    if reason := image.spec.annotations.get(SUBSTITUTION):
+        text = f'Image "{name}" cannot be pulled, so {program or "its command"} runs on this node'
+        report("Warning", "ImageNotPulled", f"{text}: {reason}")
+    else:
+        report(
+            "Normal",
+            "Pulled",
+            f'{program} of this node stands in for image "{name}"' if program else usual,
+        )
 
 
 def _check_name(image: str, report: Report) -> None:

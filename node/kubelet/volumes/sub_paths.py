@@ -42,24 +42,24 @@ def opened(volume: Path, below: str, *, create: bool) -> Iterator[int]:
 
 
 @contextlib.contextmanager
-def pinned(volume: Path, below: str, place: Path) -> Iterator[Path]:
-    """The path to give to the runtime: `place`, or the real one if this user may not mount."""
+def pinned(volume: Path, below: str, place: Path | None) -> Iterator[Path]:
+    """The path to give to the runtime: `place` if this user may mount there, else the real one."""
     with opened(volume, below, create=True) as descriptor:
-        place.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        if path_of(descriptor).is_dir():
-            place.mkdir(exist_ok=True)
-        else:
-            place.touch()
-        try:
-            node_mounts.bind(descriptor, place)
-            found = place
-        except PermissionError:
-            found = path_of(descriptor).readlink()
+        found = path_of(descriptor).readlink()
+        if place is not None:
+            place.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+            if path_of(descriptor).is_dir():
+                place.mkdir(exist_ok=True)
+            else:
+                place.touch()
+            with contextlib.suppress(PermissionError):
+                node_mounts.bind(descriptor, place)
+                found = place
     try:
         yield found
     finally:
         if found == place:
-            node_mounts.unmount(place)
+            node_mounts.unmount(found)
 
 
 def path_of(descriptor: int) -> Path:

@@ -50,11 +50,12 @@ class Volumes:
 
     @contextlib.contextmanager
     def mounts(
-        self, pod: Object, spec: Object, environment: Mapping[str, str]
+        self, pod: Object, spec: Object, environment: Mapping[str, str], *, pin: bool = True
     ) -> Iterator[list[cri.Mount]]:
         """The mounts of container `spec`, which must be started before the block ends.
 
-        Its volumes have been set up. Raises MissingReferenceError.
+        Its volumes have been set up. Not `pin`: the container has no mount namespace, and goes on
+        using the paths. Raises MissingReferenceError.
         """
         places = self._root / meta.uid(pod) / "volume-subpaths" / spec["name"]
         with contextlib.ExitStack() as stack:
@@ -64,7 +65,9 @@ class Volumes:
                 if mount.HasField("image"):
                     mount.image_sub_path = below
                 elif below:
-                    pinned = sub_paths.pinned(Path(mount.host_path), below, places / str(index))
+                    pinned = sub_paths.pinned(
+                        Path(mount.host_path), below, places / str(index) if pin else None
+                    )
                     try:
                         mount.host_path = str(stack.enter_context(pinned))
                     except (OSError, MissingReferenceError) as error:
@@ -73,6 +76,9 @@ class Volumes:
                             f'container "{spec["name"]}": {error}'
                         ) from None
                 found.append(mount)
+            for entry, mount in zip(spec.get("volumeMounts") or [], found, strict=True):
+                if volume_files.has_files(_volume(pod, entry["name"])):
+                    _make_mount_points(mount, found)
             yield found
 
     def devices(self, pod: Object, spec: Object) -> list[cri.Device]:
@@ -154,6 +160,20 @@ def _volume(pod: Object, name: str) -> Object:
         if volume["name"] == name:
             return volume
     raise MissingReferenceError(f'cannot find volume "{name}" to mount into container')
+
+
+def _make_mount_points(outer: cri.Mount, mounts: list[cri.Mount]) -> None:
+    """For the volumes that are mounted inside a read-only one, where the runtime cannot."""
+    for inner in mounts:
+        below = os.path.relpath(inner.container_path, outer.container_path)
+        point = Path(outer.host_path, below)
+        if below.startswith("..") or point.exists():
+            continue
+        point.parent.mkdir(parents=True, exist_ok=True)
+        if os.path.isfile(inner.host_path):
+            point.touch()
+        else:
+            point.mkdir()
 
 
 def _sub_path(entry: Object, environment: Mapping[str, str]) -> str:

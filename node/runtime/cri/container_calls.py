@@ -19,7 +19,6 @@ from podling.node.runtime.cri import (
 )
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
-from podling.node.runtime.cri.images import NoCommand
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.record_files import remove_tree
@@ -89,15 +88,6 @@ class ContainerCalls:
         config = request.config
         self._check(config, sandbox.id)
         isolation.check_container(config, sandbox)
-        try:
-            argv = self._images.command(
-                config.image.image,
-                [container_process.text(word) for word in config.command],
-                [container_process.text(word) for word in config.args],
-                container_process.variables(config),
-            )
-        except NoCommand as error:
-            raise CriError("not_found", f"ErrImagePull: {error}") from None
         log_path = ""
         if config.log_path and sandbox.config.log_directory:
             log_path = posixpath.join(sandbox.config.log_directory, config.log_path)
@@ -106,14 +96,14 @@ class ContainerCalls:
             sandbox_id=sandbox.id,
             config=config,
             created_at=self._table.now(),
-            argv=argv,
+            argv=(),
             log_path=log_path,
-            image=self._images.for_container(config.image.image, _user_name(config)),
             seccomp=seccomp_profiles.program(config.linux.security_context),
         )
+        self._images.apply(record, sandbox, self._table.files.changes(record) / "image")
         self._table.files.save_container(record)
         record_path = self._table.files.record_path(sandbox.id, record.id)
-        self._images.hold(config.image.image, record_path)
+        self._images.hold(record, record_path)
         self._table.add_container(record)
         return cri.CreateContainerResponse(container_id=record.id)
 
@@ -124,7 +114,7 @@ class ContainerCalls:
         if record.started or record.id in self._starting:
             raise CriError("failed_precondition", f"container {record.id} was started before")
         sandbox = self._table.sandbox(record.sandbox_id)
-        if _user_name(record.config) and not sandbox.isolated:
+        if container_process.user_name(record.config) and not sandbox.isolated:
             self._table.files.open_to_all(sandbox.id)
         spec = container_process.process_spec(
             record,
@@ -298,14 +288,6 @@ class ContainerCalls:
                     f"container {config.metadata.name} attempt {config.metadata.attempt} exists "
                     f"as {record.id}",
                 )
-
-
-def _user_name(config: cri.ContainerConfig) -> str:
-    """The user that is asked for by number or name; empty: the image's."""
-    security = config.linux.security_context
-    if security.HasField("run_as_user"):
-        return str(security.run_as_user.value)
-    return security.run_as_username
 
 
 async def _launched(call: Awaitable[T]) -> T:

@@ -1,30 +1,37 @@
-"""What an image name means on this node.
+"""What an image name means on this node: the first of these that applies.
 
-| found in | a container of it |
+| The name is | A container of it |
 | --- | --- |
-| the store: pulled or loaded | sees the image's files, and runs what the image says |
-| the table of programs | runs that program of the node |
-| neither | makes the kubelet pull it |
+| in the store, and the level is not `process` | sees the image's files, and runs what it says |
+| mapped by `podling image map` | runs that program of the node |
+| `pause`, or `busybox` or `python` without a tag | runs programs of the node, at once |
+| an official image, and the node is not root | the same: those images change users as they start |
+| any other, and the level is not `process` | makes the kubelet pull it |
 
-Where nothing can be pulled, since this node cannot give a container another root or the registry is
-out of reach, a container's own command runs on the node, and who asks is told the reason.
+What is not pulled, also because its registry is out of reach, runs on the node's files: as a
+stand-in if it is one of `official_images`, else by the container's own command.
 """
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+import os
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference
-from podling.node.images.registry import ImageNotFound, RegistryUnreachable
+from podling.node.images.registry import ImageNotFound, RegistryError, RegistryUnreachable
+from podling.node.isolation_levels import PROCESS
+from podling.node.runtime.cri import container_process
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.images import ImageTable, NoCommand
-from podling.node.runtime.cri.records import ContainerImage
+from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
+from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
 
 OUT_OF_REACH: Final = 60.0
 """Seconds in which a registry that did not answer is not asked again."""
@@ -34,108 +41,171 @@ class ContainerImages:
     """Programs of the node, and images with files of their own."""
 
     def __init__(
-        self, programs: ImageTable, store: ImageStore, puller: Puller, own_roots: Callable[[], bool]
+        self,
+        programs: ImageTable,
+        store: ImageStore,
+        puller: Puller,
+        own_roots: Callable[[], bool],
+        search_path: str,
     ) -> None:
-        """`own_roots`: whether this node can give a container another root."""
+        """`own_roots`: whether any level of this node gives a container another root.
+
+        `search_path`: the PATH of containers that run on the node's files.
+        """
         self._programs = programs
         self._store = store
         self._puller = puller
         self._own_roots = own_roots
-        self._substitutes: dict[str, str] = {}
-        """Images that could not be pulled -> why."""
+        self._search_path = search_path
+        self._substitutes: dict[str, tuple[float, str]] = {}
+        """Image that could not be pulled -> when to try again, and why."""
         self._out_of_reach: dict[str, tuple[float, str]] = {}
-        """Registry -> until when, and why."""
+        """The same for whole registries."""
 
-    def stored(self) -> list[Image]:
-        return self._store.images()
+    def find(self, name: str, level: str = "") -> Image | None:
+        """The image with files of its own that this name means; no `level`: the default one."""
+        return self._store.find(name) if self._has_roots(level) else None
 
-    def find(self, name: str) -> Image | None:
-        """The image with files of its own that this name means."""
-        return self._store.find(name) if self._own_roots() else None
-
-    def is_program(self, name: str) -> bool:
-        """Whether containers of this image run on the node itself."""
-        mapped = self._programs.find(name) is not None
-        return mapped or name in self._substitutes or not self._own_roots()
+    def is_program(self, name: str, level: str) -> bool:
+        """Whether containers of this image run on the node's files, unless it is in the store."""
+        return not self._is_pulled(name, level) or bool(_unexpired(self._substitutes, name))
 
     def substitution(self, name: str) -> str:
-        """Why a container's command runs on the node instead of in its image; mostly empty."""
-        return self._substitutes.get(name, "")
+        """Why an image could not be pulled, so that it runs on the node's files; mostly empty."""
+        return self._substitutes.get(name, (0.0, ""))[1]
 
-    async def pull(self, name: str, credentials: Credentials) -> Image | None:
-        """None if the node's own programs stand for it. Raises CriError."""
-        if not self._own_roots() or self._programs.find(name) is not None:
-            return None
+    def stand_in(self, name: str) -> str:
+        """The path of the node's program for an official image; empty if there is none."""
+        official = self._programs.official(name)
+        try:
+            return (
+                find_program(official, name, self._search_path)
+                if official and official.packages
+                else ""
+            )
+        except NotInstalled:
+            return ""
+
+    async def pull(self, name: str, level: str, credentials: Credentials) -> Image | None:
+        """None if it runs on the node's files. Raises CriError."""
+        if not self._is_pulled(name, level):
+            return self.find(name, level)
+        loop = asyncio.get_running_loop()
         try:
             reference = references.parse(name)
-            reason = self._known_out_of_reach(reference.registry)
+            reason = _unexpired(self._out_of_reach, reference.registry)
             if not reason:
-                pulled = await self._puller.pull(reference, credentials)
                 self._substitutes.pop(name, None)
-                return pulled
+                return await self._puller.pull(reference, credentials)
         except RegistryUnreachable as error:
             reason = str(error)
-            until = asyncio.get_running_loop().time() + OUT_OF_REACH
-            self._out_of_reach[reference.registry] = until, reason
+            self._out_of_reach[reference.registry] = loop.time() + OUT_OF_REACH, reason
         except ImageNotFound as error:
-            raise CriError("not_found", str(error)) from None
-        except (InvalidImage, InvalidReference, OSError) as error:
+            if os.getuid() == 0:
+                raise CriError("not_found", str(error)) from None
+            reason = str(error)  # An ordinary user may run any command under a made-up name.
+        except (InvalidImage, InvalidReference, RegistryError, OSError) as error:
             raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
-        self._substitutes[name] = reason
-        return None
+        self._substitutes[name] = loop.time() + OUT_OF_REACH, reason
+        return self.find(name, level)
 
-    def remove(self, name: str) -> None:
-        found = self._store.find(name)
-        if found is not None:
-            self._store.remove(found)
+    def apply(self, record: ContainerRecord, sandbox: SandboxRecord, directory: Path) -> None:
+        """Complete a new container with what its images say. Raises CriError and OSError.
 
-    def command(
-        self,
-        name: str,
-        command: Sequence[str],
-        args: Sequence[str],
-        variables: Mapping[str, str],
-    ) -> tuple[str, ...]:
-        """The whole argument vector of a container. Raises NoCommand."""
-        image = self.find(name)
-        if image is None:
-            try:
-                return self._programs.argv(name, command, args, variables)
-            except NoCommand as error:
-                reason = self.substitution(name)
-                raise NoCommand(f"{reason}; {error}" if reason else str(error)) from None
-        if command:
-            return (*command, *args)
-        if not (found := (*image.config.entrypoint, *(args or image.config.command))):
-            raise NoCommand("no command specified")
-        return found
-
-    def hold(self, name: str, record: Path) -> None:
-        """Keep the files of an image while the file `record` exists."""
-        if image := self.find(name):
-            self._store.hold(image, record)
-
-    def for_container(self, name: str, user: str) -> ContainerImage | None:
-        """What a container needs of its image; None if it runs on the node itself.
-
-        `user` takes the place of the image's own. Raises CriError if the image has no such user.
+        `directory` is for files of this container alone, and does not exist yet.
         """
-        image = self.find(name)
-        if image is None:
-            return None
-        try:
-            found = users.find_user(image.layers, user or image.config.user)
-        except InvalidImage as error:
-            raise CriError("unknown", str(error)) from None
-        return ContainerImage(
-            image.id,
-            tuple(map(str, image.layers)),
-            image.config.environment,
-            image.config.working_directory,
-            image.config.stop_signal,
-            found,
+        config = record.config
+        record.image_volumes = {
+            mount.container_path: self._layers(mount.image.image, sandbox.level)
+            for mount in config.mounts
+            if mount.image.image
+        }
+        command, args = (
+            [*map(container_process.text, words)] for words in (config.command, config.args)
         )
+        name = config.image.image
+        if image := self.find(name, sandbox.level):
+            record.argv = (
+                (*command, *args)
+                if command
+                else (*image.config.entrypoint, *(args or image.config.command))
+            )
+            if not record.argv:
+                raise CriError("invalid_argument", "no command specified")
+            record.image = _container_image(image, config)
+            _add_volumes(image, config, directory)
+            return
+        try:
+            record.argv = self._programs.argv(
+                name, command, args, container_process.variables(config)
+            )
+            if official := self._programs.official(name):
+                stand_in = StandIn(official, config, directory, self._search_path)
+                if sandbox.isolated:
+                    stand_in.mount()
+                else:
+                    record.argv = stand_in.relocate(record.argv)
+        except (NoCommand, NotInstalled) as error:
+            reasons = "; ".join(filter(None, (self.substitution(name), str(error))))
+            raise CriError("not_found", f"ErrImagePull: {reasons}") from None
 
-    def _known_out_of_reach(self, registry: str) -> str:
-        until, reason = self._out_of_reach.get(registry, (0.0, ""))
-        return reason if asyncio.get_running_loop().time() < until else ""
+    def hold(self, record: ContainerRecord, path: Path) -> None:
+        """Keep the files of a container's images while the file `path` exists."""
+        names = [
+            record.image.id if record.image else "",
+            *(mount.image.image for mount in record.config.mounts),
+        ]
+        for image in filter(None, map(self.find, filter(None, names))):
+            self._store.hold(image, path)
+
+    def _has_roots(self, level: str) -> bool:
+        return level != PROCESS and self._own_roots()
+
+    def _is_pulled(self, name: str, level: str) -> bool:
+        if not self._has_roots(level) or self._programs.mapped(name):
+            return False
+        official = self._programs.official(name)
+        if official is None:
+            return True
+        return os.getuid() == 0 and official.name != "pause" and name not in ("busybox", "python")
+
+    def _layers(self, name: str, level: str) -> list[str]:
+        image = self.find(name, level)
+        if image is None:
+            text = f'the image of a volume has no files on this node at isolation level "{level}"'
+            raise CriError("not_found", f"ErrImagePull: {text}")
+        return [*map(str, image.layers)]
+
+
+def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImage:
+    try:
+        user = users.find_user(
+            image.layers, container_process.user_name(config) or image.config.user
+        )
+    except InvalidImage as error:
+        raise CriError("unknown", str(error)) from None
+    return ContainerImage(
+        image.id,
+        tuple(map(str, image.layers)),
+        image.config.environment,
+        image.config.working_directory,
+        image.config.stop_signal,
+        user,
+    )
+
+
+def _add_volumes(image: Image, config: cri.ContainerConfig, directory: Path) -> None:
+    """What the image declares as a VOLUME is writable also in a read-only root file system."""
+    if not config.linux.security_context.readonly_rootfs:
+        return
+    for number, target in enumerate(image.config.volumes):
+        if not any(Path(target).is_relative_to(mount.container_path) for mount in config.mounts):
+            source = directory / str(number)
+            source.mkdir(parents=True)
+            source.chmod(0o777)
+            config.mounts.add(container_path=target, host_path=str(source))
+
+
+def _unexpired(reasons: dict[str, tuple[float, str]], key: str) -> str:
+    until, reason = reasons.get(key, (0.0, ""))
+    return reason if asyncio.get_running_loop().time() < until else ""

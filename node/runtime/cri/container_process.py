@@ -7,6 +7,7 @@ from pathlib import PurePath
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import isolation, linux_capabilities
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+from podling.node.runtime.official_images.relocation import Relocation
 from podling.node.runtime.shim.protocol import ExecSpec, ProcessSpec
 
 DEFAULT_ENVIRONMENT: Mapping[str, str] = {
@@ -61,7 +62,7 @@ def exec_spec(
     terminal = isinstance(request, cri.ExecRequest) and request.tty
     own = environment_of(record, sandbox, folder, environment)
     return ExecSpec(
-        argv=tuple(request.cmd),
+        argv=tuple(map(Relocation.of(own).apply, request.cmd)),
         env={**TERMINAL, **own} if terminal else own,
         cwd=working_folder(record, sandbox, folder),
         timeout=0.0 if isinstance(request, cri.ExecRequest) else float(request.timeout),
@@ -96,6 +97,14 @@ def variables(config: cri.ContainerConfig) -> dict[str, str]:
 def text(word: bytes) -> str:
     """As `os.fsdecode` does: bytes that are no text come out again as they were (PEP 383)."""
     return word.decode(errors="surrogateescape")
+
+
+def user_name(config: cri.ContainerConfig) -> str:
+    """The user that is asked for by number or name; empty: the image's."""
+    security = config.linux.security_context
+    if security.HasField("run_as_user"):
+        return str(security.run_as_user.value)
+    return security.run_as_username
 
 
 def _own_folders(

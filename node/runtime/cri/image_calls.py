@@ -1,7 +1,9 @@
 """CRI's ImageService."""
 
+import asyncio
 import os
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.image_store import Image, ImageStore
@@ -13,6 +15,8 @@ from podling.node.runtime.cri.pod_table import PodTable
 
 SUBSTITUTION = "podling.io/runs-on-node"
 """Annotation of an image that could not be pulled, and why: its command runs on the node."""
+STAND_IN = "podling.io/stand-in"
+"""Annotation of an official image: the program of the node that runs in its place."""
 
 
 class ImageCalls:
@@ -29,53 +33,62 @@ class ImageCalls:
         ]  # fmt: skip
 
     async def ListImages(self, request: cri.ListImagesRequest) -> cri.ListImagesResponse:
-        wanted = request.filter.image.image
-        if wanted:
+        wanted = request.filter.image
+        if wanted.image:
             found = self._find(wanted)
             return cri.ListImagesResponse(images=[found] if found else [])
         used = {record.config.image.image for record in self._table.containers()}
         programs = sorted(name for name in used if self._images.find(name) is None)
-        stored = [_stored(image) for image in self._images.stored()]
+        stored = [_stored(image) for image in self._store.images()]
         return cri.ListImagesResponse(images=[*stored, *map(self._program, programs)])
 
     async def ImageStatus(self, request: cri.ImageStatusRequest) -> cri.ImageStatusResponse:
         _check(request.image.image)
-        return cri.ImageStatusResponse(image=self._find(request.image.image))
+        return cri.ImageStatusResponse(image=self._find(request.image))
 
     async def PullImage(self, request: cri.PullImageRequest) -> cri.PullImageResponse:
         name, auth = request.image.image, request.auth
         _check(name)
         credentials = Credentials(auth.username, auth.password, auth.registry_token)
-        pulled = await self._images.pull(name, credentials)
+        pulled = await self._images.pull(name, request.image.runtime_handler, credentials)
         return cri.PullImageResponse(image_ref=pulled.id if pulled else images.image_id(name))
 
     async def RemoveImage(self, request: cri.RemoveImageRequest) -> cri.RemoveImageResponse:
-        self._images.remove(request.image.image)
+        if found := self._store.find(request.image.image):
+            await asyncio.get_running_loop().run_in_executor(None, self._store.remove, found)
         return cri.RemoveImageResponse()
 
     async def ImageFsInfo(self, request: cri.ImageFsInfoRequest) -> cri.ImageFsInfoResponse:
         usage = cri.FilesystemUsage(timestamp=self._table.now())
-        usage.fs_id.mountpoint = "/"
-        size, inodes = self._store.usage()
+        usage.fs_id.mountpoint = str(
+            next(filter(Path.exists, (self._store.folder / "blobs").parents))
+        )
+        size, inodes = await asyncio.get_running_loop().run_in_executor(None, self._store.usage)
         usage.used_bytes.value, usage.inodes_used.value = size, inodes
         return cri.ImageFsInfoResponse(image_filesystems=[usage], container_filesystems=[usage])
 
-    def _find(self, name: str) -> cri.Image | None:
-        if stored := self._images.find(name):
+    def _find(self, wanted: cri.ImageSpec) -> cri.Image | None:
+        name, level = wanted.image, wanted.runtime_handler
+        if stored := self._images.find(name, level):
             return _stored(stored)
-        return self._program(name) if self._images.is_program(name) else None
+        return self._program(name) if self._images.is_program(name, level) else None
 
     def _program(self, name: str) -> cri.Image:
         """An image for which programs of the node stand."""
         tagged = "@" in name or ":" in name.rpartition("/")[2]
-        reason = self._images.substitution(name)
+        notes = {
+            SUBSTITUTION: self._images.substitution(name),
+            STAND_IN: self._images.stand_in(name),
+        }
         return cri.Image(
             id=images.image_id(name),
             repo_tags=[name if tagged else f"{name}:latest"],
             size=1,
             pinned=True,
             uid=cri.Int64Value(value=os.getuid()),
-            spec=cri.ImageSpec(image=name, annotations={SUBSTITUTION: reason} if reason else {}),
+            spec=cri.ImageSpec(
+                image=name, annotations={key: text for key, text in notes.items() if text}
+            ),
         )
 
 
@@ -86,7 +99,11 @@ def _check(name: str) -> None:
 
 def _stored(image: Image) -> cri.Image:
     found = cri.Image(
-        id=image.id, repo_tags=image.names, repo_digests=image.digests, size=image.size
+        id=image.id,
+        repo_tags=image.tags,
+        repo_digests=image.digests,
+        size=image.size,
+        pinned=image.pinned,
     )
     user = image.config.user.partition(":")[0] or "0"
     if user.isdecimal():

@@ -1,10 +1,10 @@
-"""Maps image names to commands, on a node without images. Pure.
+"""Maps image names to commands, for containers that run on the node's files. Pure.
 
 A name is looked up as written, then without tag and digest, then also without the registries that
 people leave out. What no entry maps runs the container's own command on the node:
 
-    image "python:3.12"               built in: `python3`
-    image "docker.io/library/busybox" built in: `sh`
+    image "python:3.12"               official: `python3`
+    image "docker.io/library/busybox" official: `sh`
     image "example.com/shop:7"        the container's `command`; without one it cannot run
 
 As in a container engine, a container's `command` replaces the image's whole command, and its `args`
@@ -16,8 +16,9 @@ container's variable of that name (and `$$` for one dollar sign), as it does in 
 import hashlib
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from types import MappingProxyType
+
+from podling.node.runtime.official_images.catalogue import IMAGES, OfficialImage
 
 _VARIABLE = re.compile(r"\$(?:\$|\(([^()]*)\))")
 
@@ -32,31 +33,12 @@ _REFERENCE = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class ImageCommand:
-    """What an image runs: `entrypoint` and then `args`."""
-
-    entrypoint: tuple[str, ...]
-    args: tuple[str, ...] = ()
-
-
-BUILT_IN: Mapping[str, ImageCommand] = {
-    "pause": ImageCommand(("sleep",), ("infinity",)),
-    "busybox": ImageCommand((), ("sh",)),
-    "alpine": ImageCommand((), ("sh",)),
-    "debian": ImageCommand((), ("bash",)),
-    "ubuntu": ImageCommand((), ("bash",)),
-    "bash": ImageCommand((), ("bash",)),
-    "python": ImageCommand((), ("python3",)),
-}
-
-
 class NoCommand(Exception):
     """Neither the image nor the container says what to run; the text says what to do."""
 
 
 class ImageTable:
-    """The images of a node: built-in ones, and those of its configuration, which come first."""
+    """The images of a node: official ones, and those of its configuration, which come first."""
 
     def __init__(self, configured: Mapping[str, Sequence[str]]) -> None:
         """`configured`: name, with or without tag, to a command with its arguments.
@@ -65,16 +47,16 @@ class ImageTable:
         """
         self._configured = configured
 
-    def names(self) -> list[str]:
-        return sorted({*BUILT_IN, *self._configured})
+    def mapped(self, image: str) -> Sequence[str]:
+        """The command that the configuration has for it; empty if none."""
+        return next(
+            (self._configured[name] for name in _spellings(image) if name in self._configured), ()
+        )
 
-    def find(self, image: str) -> ImageCommand | None:
-        for name in _spellings(image):
-            if name in self._configured:
-                return ImageCommand(tuple(self._configured[name]))
-            if name in BUILT_IN:
-                return BUILT_IN[name]
-        return None
+    def official(self, image: str) -> OfficialImage | None:
+        """None also if the configuration maps it."""
+        found = next((IMAGES[name] for name in _spellings(image) if name in IMAGES), None)
+        return None if found is None or self.mapped(image) else found
 
     def argv(
         self,
@@ -86,15 +68,15 @@ class ImageTable:
         """The argument vector, the image's own filled with `variables`. Raises NoCommand."""
         if command:
             return (*command, *args)
-        found = self.find(image)
+        if mapped := self.mapped(image):
+            return (*(_filled(word, variables) for word in mapped), *args)
+        found = self.official(image)
         if found is None:
             raise NoCommand(
                 f'image "{image}" has no command on this node, and the container has none '
-                f'of its own: give the container a "command", or map the image to one in the '
-                f"node's image table"
+                f'of its own: give the container a "command", or see: podling image map --help'
             )
-        entrypoint = (_filled(word, variables) for word in found.entrypoint)
-        return (*entrypoint, *(args or found.args))
+        return (*found.entrypoint, *(args or found.command))
 
 
 def _filled(word: str, variables: Mapping[str, str]) -> str:

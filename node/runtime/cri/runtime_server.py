@@ -19,6 +19,7 @@ from podling.node.images.pulling import Puller
 from podling.node.runtime.cri import rpc
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.container_images import ContainerImages
+from podling.node.runtime.cri.container_process import DEFAULT_ENVIRONMENT
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.image_calls import ImageCalls
 from podling.node.runtime.cri.images import ImageTable
@@ -124,7 +125,11 @@ class RuntimeServer:
         table = self._table
         store = ImageStore(self._config.image_store)
         images = ContainerImages(
-            ImageTable(self._config.images), store, Puller(store, remover), self._gives_own_roots
+            ImageTable(self._config.images),
+            store,
+            Puller(store, remover),
+            self._gives_own_roots,
+            {**DEFAULT_ENVIRONMENT, **self._config.environment}["PATH"],
         )
         containers = ContainerCalls(
             table, self._shim, images, self._ids, self._config.environment, self._streaming,
@@ -155,7 +160,7 @@ class RuntimeServer:
         return server
 
     def _gives_own_roots(self) -> bool:
-        return self._shim.capabilities.get("mount_namespace") == "root"
+        return self._shim.capabilities.get("mount_namespace", "none") != "none"
 
     def _snapshot(self, processes: list[ProcessRecord]) -> None:
         for process_id in self._table.set_processes(processes):

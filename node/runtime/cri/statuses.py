@@ -28,7 +28,7 @@ def state_of(
 
 
 def container(record: ContainerRecord, process: ProcessRecord | None) -> cri.Container:
-    image_id = images.image_id(record.config.image.image)
+    image_id = record.image.id if record.image else images.image_id(record.config.image.image)
     return cri.Container(
         id=record.id,
         pod_sandbox_id=record.sandbox_id,
@@ -45,7 +45,7 @@ def container(record: ContainerRecord, process: ProcessRecord | None) -> cri.Con
 
 def container_status(record: ContainerRecord, process: ProcessRecord | None) -> cri.ContainerStatus:
     config = record.config
-    image_id = images.image_id(config.image.image)
+    image_id = record.image.id if record.image else images.image_id(config.image.image)
     status = cri.ContainerStatus(
         id=record.id,
         metadata=config.metadata,

@@ -100,10 +100,23 @@ def programs(*names: str) -> bytes:
         path = shutil.which(name)
         assert path is not None, f"this machine has no {name}"
         files[f"bin/{name}"] = Path(path).read_bytes()
-        loaded = subprocess.run(["ldd", path], capture_output=True, text=True, check=False).stdout
-        for library in re.findall(r"(/\S+) \(0x", loaded):
-            files[library.lstrip("/")] = Path(library).read_bytes()
+        files |= _libraries(path)
     return layer(files)
+
+
+def copies(*paths: str) -> bytes:
+    """A layer with files of this machine at their own paths, and the libraries that they load."""
+    files = {path[1:]: Path(path).read_bytes() if Path(path).is_file() else None for path in paths}
+    linked = [path for path in paths if (files[path[1:]] or b"").startswith(b"\x7fELF")]
+    return layer(files | _libraries(*linked))
+
+
+def _libraries(*paths: str) -> dict[str, bytes]:
+    loaded = subprocess.run(["ldd", *paths], capture_output=True, text=True, check=False).stdout
+    return {
+        path[1:]: Path(path).read_bytes()
+        for path in sorted(set(re.findall(r"(/\S+) \(0x", loaded)))
+    }
 
 
 def write_layout(folder: Path, images: Mapping[str, MadeImage]) -> None:

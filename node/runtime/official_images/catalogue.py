@@ -1,0 +1,134 @@
+"""The images for which programs of the node can stand in. Pure."""
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+ENTRYPOINT: Final = ("docker-entrypoint.sh",)
+
+
+@dataclass(frozen=True, slots=True)
+class OfficialImage:
+    """An image's configuration, and what it needs of the node."""
+
+    name: str
+    command: tuple[str, ...]
+    entrypoint: tuple[str, ...] = ()
+    programs: tuple[str, ...] = ()
+    """Names or glob patterns of its main program; the first that the node has is used."""
+    packages: tuple[str, str] | None = None
+    """Debian's and Fedora's package of that program; None: the image can do without it."""
+    links: Mapping[str, str] = field(default_factory=dict)
+    """Symbolic links, each to the first of its targets (with colons between) that exists."""
+    borrowed: tuple[str, ...] = ()
+    """Glob patterns of the node's files that it has too."""
+    environment: Mapping[str, str] = field(default_factory=dict)
+    unisolated_environment: Mapping[str, str] = field(default_factory=dict)
+    """In addition, for a container without a mount namespace."""
+    working_directory: str = ""
+    stop_signal: str = ""
+    account: tuple[str, int] | None = None
+    """Name and id of the user and group that it adds to /etc/passwd and /etc/group."""
+    directories: tuple[str, ...] = ()
+    """Those that each container has for itself, in place of the node's."""
+    volumes: tuple[str, ...] = ()
+    """The same, but writable also in a read-only root file system."""
+    configuration: str = ""
+    """The directory whose files name paths."""
+    spell_out: Callable[[str], str] = str
+    """Adds to a file there the paths that are compiled into the program, to be relocated too."""
+
+
+def _spell_out_nginx(text: str) -> str:
+    """Only the main file has a block `http`."""
+    kinds = "client_body", "fastcgi", "proxy", "scgi", "uwsgi"
+    defaults = {f"{kind}_temp_path": f"/var/cache/nginx/{kind}" for kind in kinds}
+    defaults["access_log"] = "/dev/stdout"
+    added = "".join(f" {name} {path};" for name, path in defaults.items() if name not in text)
+    text, is_main = re.subn(r"(?m)^\s*http\s*\{", lambda block: block[0] + added, text)
+    if not is_main:
+        return text
+    # Workers of another user could not reach the relocated files.
+    own = "user root; pid /var/cache/nginx/nginx.pid; "
+    return own + re.sub(r"(?m)^[ \t]*(user|pid)\s[^;]*;", "", text)
+
+
+_APPLETS = {f"/bin/{name}": "@PROGRAM@" for name in ("httpd", "nc", "nslookup", "telnet", "wget")}
+"""Those that a node lacks, or has with other options."""
+
+_IMAGES = (
+    OfficialImage("pause", ("infinity",), entrypoint=("sleep",)),
+    *(OfficialImage(name, ("bash",)) for name in ("bash", "debian", "ubuntu")),
+    *(
+        OfficialImage(name, ("sh",), programs=("busybox",), links=_APPLETS)
+        for name in ("alpine", "busybox")
+    ),
+    OfficialImage("python", ("python3",), programs=("python3",), packages=("python3", "python3")),
+    OfficialImage(
+        "node",
+        ("node",),
+        ENTRYPOINT,
+        programs=("node",),
+        packages=("nodejs", "nodejs"),
+        account=("node", 1000),
+    ),
+    OfficialImage(
+        "nginx",
+        ("nginx", "-g", "daemon off;"),
+        ENTRYPOINT,
+        programs=("nginx",),
+        packages=("nginx", "nginx"),
+        stop_signal="SIGQUIT",
+        account=("nginx", 101),
+        directories=("/etc/nginx", "/usr/share/nginx/html", "/var/cache/nginx", "/var/log/nginx"),
+        volumes=("/var/lib/nginx",),
+        links={
+            "/var/log/nginx/access.log": "/dev/stdout",
+            "/var/log/nginx/error.log": "/dev/stderr",
+        },
+        borrowed=("/etc/nginx/mime.types", "/etc/nginx/*_params"),
+        configuration="/etc/nginx",
+        spell_out=_spell_out_nginx,
+    ),
+    OfficialImage(
+        "httpd",
+        ("httpd-foreground",),
+        programs=("apache2", "httpd"),
+        packages=("apache2-bin", "httpd-core"),
+        working_directory="/usr/local/apache2",
+        stop_signal="SIGWINCH",
+        account=("www-data", 33),
+        links={"/usr/local/apache2/modules": "/usr/lib/apache2/modules:/usr/lib64/httpd/modules"},
+        directories=("/usr/local/apache2",),
+        configuration="/usr/local/apache2/conf",
+    ),
+    OfficialImage(
+        "redis",
+        ("redis-server",),
+        ENTRYPOINT,
+        programs=("redis-server", "valkey-server"),
+        packages=("redis-server", "redis"),
+        working_directory="/data",
+        account=("redis", 999),
+        volumes=("/data",),
+    ),
+    OfficialImage(
+        "postgres",
+        ("postgres",),
+        ENTRYPOINT,
+        programs=("/usr/lib/postgresql/*/bin/postgres", "/usr/pgsql-*/bin/postgres", "postgres"),
+        packages=("postgresql", "postgresql-server"),
+        environment={
+            "LANG": "C.UTF-8",
+            "PGDATA": "/var/lib/postgresql/data",
+            "PGPASSFILE": "/var/run/postgresql/pgpass",
+        },
+        stop_signal="SIGINT",
+        account=("postgres", 999),
+        directories=("/docker-entrypoint-initdb.d", "/var/run/postgresql"),
+        volumes=("/var/lib/postgresql",),
+        unisolated_environment={"PGHOST": "localhost"},
+    ),
+)
+IMAGES: Final = {image.name: image for image in _IMAGES}

@@ -1,0 +1,39 @@
+"""Moves paths below another root, for containers without a mount namespace. Pure.
+
+>>> Relocation("/pods/a", ("/data",)).apply("cp /data/x /database --dir=/data")
+'cp /pods/a/data/x /database --dir=/pods/a/data'
+"""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Self
+
+ROOT, PATHS = "PODLING_ROOT", "PODLING_RELOCATED"
+"""Variables of such a container."""
+
+
+@dataclass(frozen=True, slots=True)
+class Relocation:
+    """What the container would have at `paths` is at the same paths below `root`."""
+
+    root: str = ""
+    paths: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, variables: Mapping[str, str]) -> Self:
+        """That of a container; most have one that changes nothing."""
+        return cls(
+            variables.get(ROOT, ""), tuple(filter(None, variables.get(PATHS, "").split(":")))
+        )
+
+    def variables(self) -> dict[str, str]:
+        return {ROOT: self.root, PATHS: ":".join(self.paths)} if self.paths else {}
+
+    def apply(self, text: str) -> str:
+        """Of a word, a script or a configuration file."""
+        if not self.paths:
+            return text
+        paths = "|".join(map(re.escape, self.paths))
+        pattern = rf"(?<![^\s\"'=:,<>(])(?=(?:{paths})(?![\w.-]))"
+        return re.sub(pattern, lambda _: self.root, text)

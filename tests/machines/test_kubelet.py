@@ -1,0 +1,172 @@
+"""The same pods on Podling's runtime, and on containerd through `podling kubelet`."""
+
+import json
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from podling.kube.objects.meta import Object
+from tests.e2e.waiting import eventually
+from tests.machines.lan import USER, Lan, Machine
+from tests.node.images import made_images
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.timeout(400),
+    pytest.mark.skipif(not shutil.which("busybox"), reason="busybox is not installed"),
+]
+
+IMAGE = "test.local/busybox:1"
+CASES = yaml.safe_load(Path(__file__).with_name("pods.yaml").read_bytes())
+CONTAINERD = f"""
+version = 2
+root = "/mnt/containerd"
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "{IMAGE}"
+restrict_oom_score_adj = true
+disable_apparmor = true
+cni = {{bin_dir = "/usr/lib/cni", conf_dir = "/mnt/cni"}}
+"""
+CNI = {
+    "cniVersion": "0.4.0",
+    "name": "pods",
+    "type": "ptp",
+    "ipam": {"type": "host-local", "subnet": "172.30.0.0/24"},
+}
+KUBELET = (
+    "podling kubelet --container-runtime-endpoint unix:///run/containerd/containerd.sock "
+    "--config kubelet.yaml --root-dir kubelet --log-dir log >>kubelet.log 2>&1 & echo $! >pid"
+)
+CONFIGURATION = {
+    "kind": "KubeletConfiguration",
+    "containerLogMaxSize": "10Ki",
+    "containerLogMaxFiles": 3,
+    "containerLogMonitorInterval": "1s",
+}
+
+
+@pytest.fixture
+def machine(lan: Lan) -> Machine:
+    """With IMAGE in its store."""
+    applets = subprocess.check_output(["busybox", "--list"], text=True).split()
+    links = {
+        name: made_images.link(f"bin/{name}", "busybox") for name in applets if name != "busybox"
+    }
+    layers = [
+        made_images.programs("busybox"),
+        made_images.layer({**links, "www/index.html": b"hello"}),
+    ]
+    made_images.write_layout(
+        lan[1].home / "image",
+        {IMAGE: made_images.image(layers, Cmd=["sleep", "inf"], Env=["PATH=/bin"])},
+    )
+    lan[1]("podling image load image")
+    return lan[1]
+
+
+@pytest.fixture
+def containerd(machine: Machine) -> Iterator[Machine]:
+    """A cluster whose only node is a kubelet on containerd, which has no pod network yet."""
+    if not (shutil.which("containerd") and Path("/usr/lib/cni").exists()):
+        pytest.skip("containerd and containernetworking-plugins are not installed")
+    (machine.home / "containerd.toml").write_text(CONTAINERD)
+    (machine.home / "kubelet.yaml").write_text(json.dumps(CONFIGURATION))
+    machine.root("mount -t tmpfs none /var/lib")
+    machine("containerd --config containerd.toml >containerd.log 2>&1 &")
+    machine("podling up --replicas 1 --nodes 0 --timings upstream")
+    machine(f"podling image save {IMAGE} -o image.tar && ctr -n k8s.io images import image.tar")
+    machine(KUBELET)
+    yield machine
+    # Its cgroups are the host's.
+    machine.run("kill -9 $(cat pid); ctr -n k8s.io tasks rm -f $(ctr -n k8s.io tasks ls -q)")
+    machine.run("rmdir /sys/fs/cgroup/k8s.io /sys/fs/cgroup/*/k8s.io")
+
+
+def pod_of(name: str, case: Object) -> Object:
+    container = {"name": "c", "image": IMAGE, "command": ["sh", "-c", case.get("script", "")]}
+    spec = {"restartPolicy": "Never", "containers": [container | case.get("container", {})]}
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": name},
+        "spec": spec | case.get("pod", {}),
+    }
+
+
+def until(machine: Machine, line: str) -> None:
+    """Wait for a command to succeed."""
+    state = "podling kubectl get pods,nodes; podling kubectl events --types=Warning; tail *.log"
+    eventually(
+        lambda: not machine.run(line).returncode, 90, lambda: f"{line}\n{machine.run(state).stdout}"
+    )
+
+
+def check_cases(machine: Machine, *has: str) -> None:
+    cases = {name: case for name, case in CASES.items() if case.get("needs") in (None, *has)}
+    machine.apply(*(pod_of(name, case) for name, case in cases.items()))
+    get = f"podling kubectl get pods {' '.join(cases)}"
+    until(machine, f"! {get} -o jsonpath={{..phase}} | grep -e Pending -e Running")
+    for name, pod in zip(cases, json.loads(machine(f"{get} -o json"))["items"], strict=True):
+        (status,), case = pod["status"]["containerStatuses"], cases[name]
+        status |= status["state"]["terminated"]
+        assert case.get("status", {}).items() <= status.items(), name
+        assert case.get("says", "") in status.get("message", ""), name
+        if "prints" in case:
+            assert machine(f"podling kubectl logs {name} -c c").strip() == case["prints"], status
+
+
+def check_debugging_and_forced_deletion(machine: Machine) -> None:
+    script = 'trap "" TERM; sleep 601; sleep 601'
+    machine.apply(
+        pod_of("stubborn", {"script": script, "pod": {"terminationGracePeriodSeconds": 600}})
+    )
+    until(machine, "podling kubectl exec stubborn -- true")
+    machine(f"podling kubectl debug stubborn --image {IMAGE} --target c -c debug -- ps")
+    until(machine, "podling kubectl logs stubborn -c debug | grep 'sleep 601'")
+    machine("podling kubectl delete pod stubborn --force --grace-period=0")
+    until(machine, "! pgrep -f 'sleep 60[1]'")
+
+
+@pytest.mark.parametrize("lan", [0, USER], indirect=True)
+def test_pods_on_our_runtime(machine: Machine, lan: Lan) -> None:
+    machine("podling up --replicas 1 --nodes 1")
+    check_cases(machine, "podling", "user" if lan.user else "root")
+    check_debugging_and_forced_deletion(machine)
+    machine.apply(pod_of("left", CASES["memory"] | {"script": "touch /v/left-behind; sleep 600"}))
+    until(machine, "podling kubectl exec left -- ls /v/left-behind")
+    machine("podling down --purge && ! ls /dev/shm/podling-*/v/left-behind && ! ls .podling")
+
+
+def test_pods_on_containerd(containerd: Machine) -> None:
+    machine, network = containerd, {"name": "cni", "hostPath": {"path": "/mnt/cni"}}
+    installer = {
+        "pod": {"hostNetwork": True, "nodeName": machine.name, "volumes": [network]},
+        "container": {"volumeMounts": [{"name": "cni", "mountPath": "/cni"}]},
+        "script": f"echo '{json.dumps(CNI)}' >/cni/pods.conf",
+    }
+    until(machine, "podling kubectl get nodes -o wide | grep 'NotReady.*containerd://'")
+    machine.apply(pod_of("cni", installer))
+    check_cases(machine, "root")
+    check_debugging_and_forced_deletion(machine)
+
+    talker = {"script": "trap exit TERM; while seq 1000; do sleep 0.2; done"}
+    machine.apply(pod_of("talker", talker), pod_of("orphan", talker))
+    until(machine, "ls log/pods/*orphan*/c/0.log.* && ls log/pods/*talker*/c/0.log.*")
+    until(machine, "podling kubectl top pod talker")
+    machine("kill -9 $(cat pid); podling kubectl delete pod orphan --force --grace-period=0")
+    machine(KUBELET)
+    until(machine, "! ls log/pods/*orphan* && podling kubectl exec talker -- true")
+    assert len(list(machine.home.glob("log/pods/*talker*/c/*"))) <= 3
+
+    machine("kill -s PWR $(cat pid)")
+    until(machine, "podling kubectl get pod talker -o yaml | grep 'reason: Terminated'")
+    machine("podling kubectl delete pods --all")
+    until(
+        machine, '[ -z "$(ctr -n k8s.io containers ls -q; find kubelet/pods log/* -mindepth 1)" ]'
+    )
+    assert "Traceback" not in (machine.home / "kubelet.log").read_text()

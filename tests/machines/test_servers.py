@@ -1,0 +1,145 @@
+"""Well-known servers from manifests as people write them: three replicas each, at every level."""
+
+import glob
+import os
+from pathlib import Path
+
+import pytest
+import yaml
+
+from podling.node.runtime.official_images import stand_in
+from podling.node.runtime.official_images.catalogue import IMAGES
+from tests.e2e.waiting import eventually
+from tests.machines.lan import USER, Lan, Machine
+from tests.node.images import made_images
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+
+MANIFESTS = Path(__file__).with_name("servers")
+CLIENTS = {
+    "nginx": ("wget -qO- http://$AT", "Welcome to nginx!"),
+    "httpd": ("wget -qO- http://$AT", "It works!"),
+    "node": ("wget -qO- http://$AT:3000", "Hello from node"),
+    "python": ("wget -qO- http://$AT:8000", "Hello from python"),
+    "redis": ("redis-cli -h $AT config get appendonly", "yes"),
+    "postgres": ('psql postgres://app:s3cret@$AT/shop -c "TABLE greetings"', "Hello from postgres"),
+}
+"""Server -> a command that asks it, and a part of the answer."""
+NEEDED = {
+    "nginx": ["/var/lib/nginx", "/etc/nginx/mime.types"],
+    "httpd": ["/usr/lib/apache2/modules/mod_[adm]*", "/etc/mime.types", "/lib/*/libgcc_s.so.1"],
+    "node": ["/usr/share/nodejs/**"],
+    "python": ["/usr/lib/python3.*/**/*.py", "/usr/lib/python3.*/lib-dynload/*"],
+    "redis": ["/usr/bin/redis-cli"],
+    "postgres": [
+        "/usr/lib/postgresql/*/bin/*", "/usr/lib/postgresql/*/lib/[dp][il]*.so",
+        "/usr/share/postgresql/**", "/usr/lib/locale/C.utf8/**", "/usr/share/zoneinfo/UTC",
+    ],
+}  # fmt: skip
+"""What an image takes from Debian's packages, beside its main program."""
+WAIT = "podling kubectl wait pods --all --for condition=Ready"
+TOOLS = "sh bash chmod chown find grep id locale mkdir mktemp rm sed setpriv"
+
+
+@pytest.fixture(scope="module")
+def programs() -> dict[str, str]:
+    try:
+        return {name: stand_in.find_program(IMAGES[name], name, "/usr/bin") for name in CLIENTS}
+    except stand_in.NotInstalled as error:
+        pytest.skip(str(error))
+
+
+@pytest.mark.parametrize(
+    ("lan", "level", "own_roots"),
+    [
+        (0, "container", True),
+        (0, "container", False),
+        (0, "sandboxed", False),
+        (0, "process", False),
+        (USER, "sandboxed", False),
+        (USER, "process", False),
+    ],
+    indirect=["lan"],
+)
+def test_each_replica_and_each_service_answers(
+    programs: dict[str, str], lan: Lan, level: str, own_roots: bool
+) -> None:
+    machine = lan[1]
+    machine.root(
+        f"(cat /etc/passwd; echo me:x:{USER}:{USER}::/mnt:) >/run/passwd; "
+        "mount -B /run/passwd /etc/passwd"
+    )
+    machine("podling up --replicas 1 --nodes 1")
+    for name in CLIENTS:
+        *others, workload = yaml.safe_load_all((MANIFESTS / f"{name}.yaml").read_bytes())
+        spec = workload["spec"]["template"]["spec"]
+        spec["runtimeClassName"] = level
+        if own_roots:
+            made = {spec["containers"][0]["image"]: image_of(name, programs[name])}
+            made_images.write_layout(machine.home / name, made)
+            machine(f"podling image load {name} && rm -r {name}")
+        machine.apply(*others, workload)
+    machine("podling kubectl run client --image=busybox -- sleep 1000")
+    eventually(
+        lambda: machine.run(f"timeout 20 {WAIT}").stdout.count("condition met") == 19,
+        150,
+        lambda: (
+            machine.run(
+                "podling kubectl get pods; "
+                "podling kubectl logs --prefix --ignore-errors -l app --tail 4; "
+                "podling kubectl events --types=Warning"
+            ).stdout
+        ),
+    )
+    for name in CLIENTS:
+        check_answers(machine, name)
+    restarts = machine("podling kubectl get pods -o jsonpath={..restartCount}")
+    assert set(restarts.split()) == {"0"}
+    assert (
+        "this node stands in" in (events := machine("podling kubectl events"))
+        or "ImageNotPulled" in events
+    ) != own_roots
+    machine("podling down --purge")
+    assert not machine.layout.root.exists()
+
+
+def check_answers(machine: Machine, name: str) -> None:
+    command, answer = CLIENTS[name]
+    pods = machine(f"podling kubectl get pods -l app={name} -o jsonpath={{..podIP}}")
+    script = f"for AT in {pods} {name}; do {command}; done"
+    line = f"podling kubectl exec client -- sh -c '{script}' | grep -v '<title>'"
+    eventually(
+        lambda: machine.run(line).stdout.count(answer) == 4, 30, lambda: machine.run(line).stdout
+    )
+
+
+def image_of(name: str, program: str) -> made_images.MadeImage:
+    """An image laid out like the official one, with the programs of this machine in it."""
+    official = IMAGES[name]
+    files: dict[str, made_images.Entry | None] = dict.fromkeys(
+        ("run", *official.directories, *official.volumes)
+    )
+    for tree in (stand_in.FILES / "shared", stand_in.FILES / name):
+        for path in filter(Path.is_file, tree.rglob("*")):
+            files[str(path.relative_to(tree))] = (
+                path.read_text().replace("@PROGRAM@", program).encode()
+            )
+    for link, targets in {**official.links, "bin/python": "/usr/bin/python3"}.items():
+        files[link] = made_images.link(link, targets.partition(":")[0])
+    user, number = official.account or ("nobody", 65534)
+    files["etc/passwd"] = f"root:x:0:0::/:\n{user}:x:{number}:{number}::/:\n".encode()
+    files["etc/group"] = f"root:x:0:\n{user}:x:{number}:\n".encode()
+    needed = [path for pattern in NEEDED[name] for path in glob.glob(pattern, recursive=True)]
+    variables = {"PATH": f"/bin:/usr/bin:{os.path.dirname(program)}", **official.environment}
+    return made_images.image(
+        [
+            made_images.programs(*TOOLS.split()),
+            made_images.copies(program, *needed),
+            made_images.layer(files),
+        ],
+        Entrypoint=official.entrypoint,
+        Cmd=official.command,
+        Env=[f"{key}={value}" for key, value in variables.items()],
+        WorkingDir=official.working_directory,
+        StopSignal=official.stop_signal,
+    )
