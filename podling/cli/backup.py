@@ -36,14 +36,14 @@ def backup(
     Without PATH, to `backups` in the cluster's folder. `podling up --restore FILE` reads it.
     """
     cluster = cluster_file.load(layout.cluster_file)
-    if path is None:
-        path = layout.backups
-        path.mkdir(mode=0o700, exist_ok=True)
+    path = path or layout.backups
     with locked(layout.busy("backup")):
         if scheduled:
             if planned := schedule.load(layout):
                 _follow(layout, planned)
         elif every is None:
+            if path == layout.backups:
+                path.mkdir(mode=0o700, exist_ok=True)
             name = schedule.file_name("podling", system_wall_clock())
             _save(layout, path / name if path.is_dir() else path)
         elif every:

@@ -88,3 +88,20 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
             lan[4](f"kubectl --kubeconfig config --context {context} get svc kept {address}")
             == before
         )
+
+
+@pytest.mark.skipif(not shutil.which("etcd"), reason="there is no etcd (apt install etcd-server)")
+def test_replicas_share_a_real_etcd(lan: Lan) -> None:
+    url = f"http://{lan[9].address}:2379"
+    lan[9](f"etcd --listen-client-urls {url} --advertise-client-urls {url} >log 2>&1 &")
+    first, second = lan.cluster("replica", options=f"--etcd-servers {url}")
+    assert (
+        "hold another cluster"
+        in lan[3].run(f"podling up --advertise {lan[3].address} --etcd-servers {url}").stdout
+    )
+    second.wait_until_well()
+    first.power_off()
+
+    second("podling kubectl create configmap kept")
+
+    assert "kept" in lan[9](f"etcdctl --endpoints {url} get /registry/configmaps/default/kept")

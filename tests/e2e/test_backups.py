@@ -1,0 +1,43 @@
+"""Backups of a cluster, by hand and by schedule."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.shell import Shell
+from tests.e2e.waiting import eventually
+
+pytestmark = pytest.mark.e2e
+VERSION = ("-o", "jsonpath={.metadata.resourceVersion}")
+
+
+def test_a_backup_brings_back_what_was_there_then(podling: Shell, tmp_path: Path) -> None:
+    saved, damaged = tmp_path / "saved", tmp_path / "damaged"
+    podling("up", "--replicas=1", "--nodes=0")
+    podling("kubectl", "create", "configmap", "before")
+    podling("backup", str(saved))
+    seen = podling("kubectl", "create", "configmap", "after", *VERSION)
+    assert saved.stat().st_mode & 0o077 == 0
+    assert "there is a cluster" in podling("up", f"--restore={saved}", fails=True)
+    podling("down", "--purge")
+    damaged.write_bytes(saved.read_bytes()[:-1])
+    assert "is damaged" in podling("up", f"--restore={damaged}", fails=True)
+
+    podling("up", f"--restore={saved}", "--replicas=3", "--nodes=0")
+
+    podling("kubectl", "get", "configmap", "before")
+    assert int(podling("kubectl", "create", "configmap", "after", *VERSION)) > int(seen) + 10**6
+
+
+@pytest.mark.slow
+def test_scheduled_backups_replace_their_own_oldest(podling: Shell, tmp_path: Path) -> None:
+    folder = tmp_path / "backups"
+    podling("up", "--replicas=1", "--nodes=0")
+    first = Path(podling("backup", str(folder), "--every=1s", "--keep=2").split()[-1])
+    by_hand = Path(podling("backup", str(folder)).split()[-1])
+
+    eventually(lambda: not first.exists(), 90, lambda: "two more backups")
+
+    podling("backup", "--every=0")
+    assert by_hand.exists()
+    assert len(list(folder.iterdir())) == 3

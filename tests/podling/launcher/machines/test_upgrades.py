@@ -1,0 +1,49 @@
+"""When a machine may restart: for a new version, or for new certificates."""
+
+import pytest
+
+from podling.launcher.machines import upgrades
+from podling.launcher.machines.agent.lifecycle import is_due
+from podling.launcher.machines.diagnosis import MachineState
+from podling.launcher.machines.messages import Report
+from podling.launcher.machines.roster import Machine
+from podling.launcher.machines.upgrades import Release
+
+REPLICAS = A, B, C = tuple(Machine(name, "", name) for name in "abc")
+NODE = Machine("n", "", "n", "node")
+
+
+def plan(release: Release, serving: str = "abc") -> dict[str, upgrades.Step]:
+    stores = {NODE: "", A: "leader", B: "follower", C: "follower"}
+    states = [
+        MachineState(machine, Report("0.4.2", 7, store, serving=tuple(serving)))
+        for machine, store in stores.items()
+    ]
+    return {step.state.machine.name: step for step in upgrades.plan(states, release)}
+
+
+def test_followers_go_first_then_the_leader_then_nodes() -> None:
+    steps = plan(Release("0.5.0", 7))
+    assert [(name, bool(step.obstacles)) for name, step in steps.items()] == [
+        ("b", False), ("c", False), ("a", False), ("n", True),
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("version", "serving", "obstacle"),
+    [("0.6.0", "abc", "one minor at a time"), ("0.3.9", "abc", "older"), ("0.4.3", "ab", "quorum")],
+)
+def test_the_plan_says_what_would_break(version: str, serving: str, obstacle: str) -> None:
+    assert obstacle in plan(Release(version, 7), serving)["b"].obstacles[0]
+
+
+def test_pods_restart_only_for_a_new_protocol_of_the_shim() -> None:
+    assert [plan(Release("0.5.0", shim))["b"].restarts_pods for shim in (7, 8)] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("age", "serving", "due"),
+    [(0.69, {A, B, C}, ""), (0.71, {A, B, C}, "an"), (0.89, {A, B}, "n"), (0.9, {A, B}, "abcn")],
+)
+def test_replicas_take_turns_to_rotate(age: float, serving: set[Machine], due: str) -> None:
+    assert "".join(m.name for m in (*REPLICAS, NODE) if is_due(age, m, REPLICAS, serving)) == due
