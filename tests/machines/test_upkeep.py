@@ -82,6 +82,7 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     lan[3](join_line(lan[2](f"podling up --advertise {lan[2].address} --restore saved")))
 
     lan[3].wait_until_well()
+    assert "vm1" not in lan[3]("podling kubectl get nodes")
     (lan[4].home / "config").write_text(lan[3]("podling kubeconfig"))
     for context in ("replica-vm2", "replica-vm3"):
         assert (

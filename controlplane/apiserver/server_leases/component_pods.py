@@ -57,6 +57,8 @@ def planner(own: ReplicaComponents) -> Plan:
             if meta.is_deleting(pod):
                 # No kubelet confirms that it has ended; it is made again while its process lives.
                 writes.append(Remove(pod))
+            elif name in wanted and _hash(pod) != _hash(wanted[name]):
+                writes.append(Remove(pod))  # of another version or address
             elif name in wanted:
                 writes += _to_status(pod, wanted[name]["status"])
             elif (address := meta.annotations(pod).get(ADDRESS)) and address not in alive:
@@ -64,6 +66,10 @@ def planner(own: ReplicaComponents) -> Plan:
         return writes
 
     return plan
+
+
+def _hash(pod: Object) -> str | None:
+    return meta.annotations(pod).get(f"{SOURCE}hash")
 
 
 def _to_status(pod: Object, status: Object) -> list[Write]:

@@ -139,7 +139,7 @@ class Registrar:
         machine = (await self.current()).named(name)
         if self._store is not None:
             await self._store.remove(machine)
-        await self._delete_node(machine.node_name)
+        await self._delete_objects(machine)
         await self._edit(lambda roster: roster.without(machine))
         log.info("%s was removed", name)
 
@@ -219,11 +219,17 @@ class Registrar:
                 return
             if self._store is None:
                 raise MachineError("--etcd-servers hold another cluster: use `podling join`")
+            for former in Roster.of(stored).machines:
+                if former.name not in {each.name for each in ours.machines}:
+                    await self._delete_objects(former)
         await self._write(stored, ours)
 
-    async def _delete_node(self, name: str) -> None:
+    async def _delete_objects(self, machine: Machine) -> None:
+        """Its Node, and the mirror pods of its replica."""
+        mirrors = {"fieldSelector": f"spec.nodeName={machine.replica.name}"}
+        await self._client.raw("DELETE", kinds.POD.path(NAMESPACE), query=mirrors)
         with contextlib.suppress(NotFound):
-            await self._client.delete(kinds.NODE, name)
+            await self._client.delete(kinds.NODE, machine.node_name)
 
 
 async def _is_open(address: str, port: int) -> bool:

@@ -108,3 +108,15 @@ async def test_a_process_that_starts_again_says_since_when() -> None:
                 return {pod["status"].get("startTime") for pod in pods} == {expected}
 
             await until(says, RENEWAL)
+
+
+@on_virtual_time
+async def test_a_replica_at_a_new_address_replaces_its_pods() -> None:
+    store, endpoint = MemoryStorage(), Endpoint("10.0.0.9", 6443)
+    async with running_api(store, replica(1)) as before:
+        await until_ready_are(before, named(1), RENEWAL)
+    components = ReplicaComponents("replica-1", endpoint, "podling:2", 0.0)
+    async with running_api(store, replace(replica(9), components=components)) as after:
+        await asyncio.sleep(LEASE)
+        pods = (await after.get(PODS)).json["items"]
+        assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["podling:2"] * 4
