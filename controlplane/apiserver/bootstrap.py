@@ -209,7 +209,7 @@ def _storage_class(name: str, provisioner: str, mode: str, is_default: str) -> F
         "volumeBindingMode": mode,
         "allowVolumeExpansion": True,
     }
-    return FirstObject(STORAGE_CLASS, obj, awaited=False)
+    return FirstObject(STORAGE_CLASS, obj)
 
 
 def service_network(cidr: str) -> FirstObject:
