@@ -11,7 +11,6 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1500)]
 
 LEFT_OUT = (
     "admission_policies",  # not there yet
-    "limit_ranges",  # not there yet
     "compaction",  # lasts as long as a server keeps history
 )
 

@@ -8,6 +8,7 @@ from tests.faults.rig import READY_SECONDS, Rig
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.slow
 async def test_a_member_is_replaced_under_load(members: Members) -> None:
     async with Rig(members, 71) as rig:
         await rig.progress()

@@ -140,7 +140,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         await context.send_initial_metadata(())
         try:
             if self._owner.query_handler is None:
-                raise QueryFailed("this member answers no questions")
+                raise QueryFailed("this member handles no queries")
             return pb.Answer(data=await self._owner.query_handler(request.data))
         except QueryFailed as error:
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, str(error))

@@ -1,5 +1,6 @@
 """The smallest object of every kind that its schema allows, and what its rules want besides."""
 
+import copy
 from typing import Any
 
 from podling.kube import schema, schema_table
@@ -142,7 +143,7 @@ def smallest(kind: Kind, name: str = "a") -> Object:
     obj: Object = _struct(schema.type_of(kind))
     obj |= {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {"name": name}}
     obj.pop("status", None)
-    return obj | NEEDED.get(kind.kind, {}) | NEEDED.get(kind.resource, {})
+    return obj | copy.deepcopy(NEEDED.get(kind.kind, {}) | NEEDED.get(kind.resource, {}))
 
 
 def _struct(type_name: str) -> Object:

@@ -137,7 +137,7 @@ class TransportContract:
             return question.upper()
 
         await self.started(one, two)
-        with pytest.raises(QueryFailed, match="answers no questions"):
+        with pytest.raises(QueryFailed, match="handles no queries"):
             await one.query(2, b"name", 10)
         two.query_handler = answer
 

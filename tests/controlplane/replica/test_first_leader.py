@@ -11,7 +11,7 @@ from tests.controlplane.replica.group import Group
 
 
 class Usurper(MemoryNetwork):
-    """Answers the first thing that a leader ever says in the name of a candidate of a later term.
+    """Answers all that the first leader says in the name of a candidate of a later term.
 
     So does a member whose disk was slow: it asks for votes when the others have a leader already.
     """
@@ -19,11 +19,12 @@ class Usurper(MemoryNetwork):
     def __init__(self) -> None:
         super().__init__(random.Random(1), Delay(0.005, 0.005))
         self.deposed = 0
+        """The first leader's term."""
 
     def deliver(self, messages: Sequence[Message]) -> None:
         said = next((each for each in messages if isinstance(each, AppendRequest)), None)
-        if said is not None and not self.deposed:
-            self.deposed = said.sender
+        if said is not None and self.deposed in (0, said.term):
+            self.deposed = said.term
             answer = AppendResponse(said.to, said.sender, said.term + 1, 0, rejected=True)
             messages = [answer]
         super().deliver(messages)

@@ -89,7 +89,7 @@ async def test_whom_it_cannot_compare_with_it_does_not_wait_for(
     await members.stop(away)
     members.transports[ahead].query_handler = None
     await check(members, one)
-    assert "this member answers no questions" in caplog.text
+    assert "this member handles no queries" in caplog.text
     assert "UNAVAILABLE" in caplog.text
 
 

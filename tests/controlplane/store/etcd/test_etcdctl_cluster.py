@@ -113,6 +113,7 @@ async def test_a_snapshot_is_saved(members: Members, run: Run, tmp_path: Path) -
     assert path.stat().st_size > 0
 
 
+@pytest.mark.slow
 async def test_the_load_of_a_benchmark_is_borne(members: Members, run: Run) -> None:
     """It takes a minute by its own clock, of which a moment is enough here."""
     async with running(members.endpoints, "check", "perf", "--load=s") as load:

@@ -43,6 +43,7 @@ def python() -> Path:
     return PLACE / "bin" / "python"
 
 
+@pytest.mark.slow
 async def test_a_tour(python: Path, members: Members, tmp_path: Path) -> None:
     first, *_ = await members.start(3, listen=True)
     await until(lambda: len(first.store.status().replica.connected) == 2, "all are connected")
