@@ -70,7 +70,7 @@ class PodControl:
         async def create(pod: Object) -> None:
             await self._create(owner, pod)
 
-        return await batches.slow_start(pods, create, self._kind.plural)
+        return await batches.slow_start(pods, create, self._kind.kind.lower())
 
     async def delete(self, owner: Object, pods: Sequence[Object]) -> Failure | None:
         """Delete them concurrently; returns the first failure. Records an Event for each."""
@@ -78,7 +78,7 @@ class PodControl:
         async def delete(pod: Object) -> None:
             await self._delete(owner, pod)
 
-        return await batches.all_of(pods, delete, self._kind.plural)
+        return await batches.all_of(pods, delete, self._kind.kind.lower())
 
     def name(self, base: str) -> str:
         """A new one for a pod: `base` and some characters.

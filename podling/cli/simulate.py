@@ -1,11 +1,15 @@
 """`podling simulate`: whole systems in one process, on virtual time, decided by a seed."""
 
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
 import click
 
 from podling.aiokit import ids
+from podling.simulate.cluster import injected_bugs as cluster_bugs
+from podling.simulate.cluster import runs as cluster_runs
+from podling.simulate.cluster.scenarios import SCENARIOS
 from podling.simulate.store.director import Outcome
 from podling.simulate.store.generator import generate
 from podling.simulate.store.injected_bugs import BUGS
@@ -72,6 +76,49 @@ def store(  # noqa: PLR0913 - one for each option
         click.echo(f"  all is well: {summary(outcome)}")
 
 
+@simulate.command()
+@click.option("--seed", type=int, help="What decides everything; drawn if it is not given.")
+@click.option("--seeds", type=click.IntRange(1), default=1, help="How many, from --seed on.")
+@click.option(
+    "--scenario", "names", type=click.Choice(list(SCENARIOS)), multiple=True, help="Default: all."
+)
+@click.option("--trace", is_flag=True, help="Print every write and every fault, a line each.")
+@click.option(
+    "--plant", type=click.Choice(list(cluster_bugs.BUGS)), help="Inject a bug, to see it found."
+)
+def cluster(
+    seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, plant: str | None
+) -> None:
+    """Scheduler and controllers that are killed at their writes, lose responses, and lag behind.
+
+    Each scenario must create nothing twice, and end in the same state as without faults. The same
+    seed gives the same run, to the byte of its trace.
+    """
+    killed: Counter[str] = Counter()
+    for number in _seeds(seed, seeds):
+        for name in names or SCENARIOS:
+            outcome = cluster_runs.run(SCENARIOS[name], number, cluster_bugs.BUGS.get(plant or ""))
+            if trace:
+                click.echo("\n".join(outcome.trace.lines))
+            click.echo(f"seed {number}, {name}: {outcome}")
+            killed += outcome.killed
+            if outcome.violation is not None:
+                replay = f"--seed {number} --scenario {name}" + (
+                    f" --plant {plant}" if plant else ""
+                )
+                raise click.ClickException(
+                    f"violated: {outcome.violation}\n"
+                    f"Replay it with: podling simulate cluster {replay} --trace"
+                )
+    kills = ", ".join(f"{name} {count}" for name, count in sorted(killed.items()))
+    click.echo(f"all is well; killed at a write: {kills or 'none'}")
+
+
+def _seeds(seed: int | None, count: int) -> range:
+    first = ids.random_u64() % 10**9 if seed is None else seed
+    return range(first, first + count)
+
+
 def _schedules(
     seed: int | None, steps: int, seeds: int, replayed: Path | None
 ) -> Iterable[Schedule]:
@@ -80,8 +127,7 @@ def _schedules(
             return [Schedule.from_json(replayed.read_text())]
         except UnknownSchedule as error:
             raise click.ClickException(f"{replayed}: {error}") from None
-    first = ids.random_u64() % 10**9 if seed is None else seed
-    return (generate(number, steps) for number in range(first, first + seeds))
+    return (generate(number, steps) for number in _seeds(seed, seeds))
 
 
 def _tell_violation(outcome: Outcome, shown: Outcome) -> None:

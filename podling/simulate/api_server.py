@@ -24,7 +24,6 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import (
     ApiCoreConfig,
     ApiCoreDependencies,
-    NodeClient,
 )
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
@@ -41,7 +40,8 @@ from podling.simulate.memory_storage import MemoryStorage
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 
-TOKEN_KEY = ec.generate_private_key(ec.SECP256R1()).private_bytes(
+KEY = ec.generate_private_key(ec.SECP256R1())
+TOKEN_KEY = KEY.private_bytes(
     serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
 )
 """Signs the tokens of service accounts."""
@@ -66,9 +66,8 @@ class MemoryApiServer(ApiLink):
         *,
         storage: Storage | None = None,
         rng: Random | None = None,
-        nodes: NodeClient | None = None,
     ) -> None:
-        """`storage`: one that other servers share. `nodes` answers for kubelets; None: no one."""
+        """`storage`: one that other servers share. Kubelets cannot be reached."""
         self._ids = ids
         self._storage = storage or MemoryStorage()
         dependencies = ApiCoreDependencies(
@@ -76,7 +75,7 @@ class MemoryApiServer(ApiLink):
             ids,
             rng or Random(0),
             CollectorRegistry(),
-            nodes or KubeletLogs(None),
+            KubeletLogs(None),
             report_death,
             heavy=HeavyWork(light=WAITS - 1),
         )

@@ -255,6 +255,16 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._tasks.append(task)
         return task
 
+    def run_in_executor(
+        self, executor: object, func: Callable[[*Ts], T], *args: *Ts
+    ) -> "asyncio.Future[T]":
+        """Without a thread: the function runs on this loop, and takes no time."""
+
+        async def call() -> T:
+            return func(*args)
+
+        return self.create_task(call())
+
     def get_debug(self) -> bool:
         return False
 

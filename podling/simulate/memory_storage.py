@@ -46,7 +46,7 @@ class MemoryStorage:
         """Key -> its versions in order of revision. A deletion is one with `version` 0."""
         self._log: list[Event] = []
         """Every event after `_compacted`."""
-        self._watches: set[MemoryWatch] = set()
+        self._watches: dict[MemoryWatch, None] = {}
         self._leases: dict[int, set[bytes]] = {}
         self._last_lease = 0
         self._backlog_max = watch_backlog_max
@@ -121,7 +121,7 @@ class MemoryStorage:
         watch = MemoryWatch(self, start, end, after_revision, self._backlog_max)
         for event in self._log:
             watch.offer(event)
-        self._watches.add(watch)
+        self._watches[watch] = None
         return watch
 
     async def grant_lease(self, ttl: int) -> int:
@@ -149,7 +149,7 @@ class MemoryStorage:
             watch.end(error)
 
     def discard(self, watch: "MemoryWatch") -> None:
-        self._watches.discard(watch)
+        self._watches.pop(watch, None)
 
     @property
     def revision(self) -> int:

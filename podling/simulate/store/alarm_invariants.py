@@ -4,7 +4,7 @@ from podling.controlplane.store import requests as rq
 from podling.controlplane.store.errors import NoSpace
 from podling.controlplane.store.requests import Alarm, AlarmAction, AlarmType
 from podling.simulate.store.committed_history import Committed
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 
 class AlarmInvariants:

@@ -22,7 +22,7 @@ from podling.simulate.store.lease_invariants import LeaseInvariants
 from podling.simulate.store.member import Member, SimulatedServer
 from podling.simulate.store.permission_invariants import PermissionInvariants
 from podling.simulate.store.rights import ROOT, Login
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 PATIENCE = 8.0
 """Seconds after which a client gives up; a member says earlier that it does not know."""

@@ -19,9 +19,9 @@ from podling.simulate.store.member import NoBug
 from podling.simulate.store.reconfiguring import RECONFIGURING
 from podling.simulate.store.schedule import Schedule
 from podling.simulate.store.settling import settle, stop
-from podling.simulate.store.traces import Violation
 from podling.simulate.store.workload import WORKLOAD
 from podling.simulate.store.world import World
+from podling.simulate.traces import Violation
 
 #: Everything that a schedule may say.
 VERBS: Mapping[str, Callable[..., None]] = {

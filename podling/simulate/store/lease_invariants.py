@@ -21,7 +21,7 @@ from podling.controlplane.store.requests import (
     LeaseRevokeRequest,
 )
 from podling.simulate.store.committed_history import Committed
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 UNDER_WAY = 10.0
 """Seconds that a command of version 1 may be under way while the cluster goes over to version 2."""

@@ -24,7 +24,7 @@ from podling.simulate.network import Delay, MemoryNetwork, MemoryTransport
 from podling.simulate.store.committed_history import CommittedHistory
 from podling.simulate.store.raft_invariants import RaftInvariants
 from podling.simulate.store.schedule import Settings
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 CLUSTER = 0xC1
 PUBLISH_RETRY = 0.5

@@ -13,7 +13,7 @@ from podling.controlplane.store.errors import PermissionDenied
 from podling.simulate.revision_order import may_be_stale
 from podling.simulate.store.committed_history import Committed
 from podling.simulate.store.rights import Login, Rights, needs_of
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 
 class PermissionInvariants:

@@ -2,7 +2,7 @@
 
 from podling.controlplane.raft.messages import EntryKind
 from podling.controlplane.raft.state import Raft, Role
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 
 class RaftInvariants:

@@ -16,7 +16,7 @@ from podling.simulate.store.clients import (
 )
 from podling.simulate.store.committed_history import CommittedHistory
 from podling.simulate.store.member import Member, SimulatedServer
-from podling.simulate.store.traces import Trace
+from podling.simulate.traces import Trace
 
 RETRY = 0.3
 """Seconds until it tries another member."""

@@ -22,8 +22,8 @@ from podling.simulate.store.permission_invariants import PermissionInvariants
 from podling.simulate.store.raft_invariants import RaftInvariants
 from podling.simulate.store.rights import Login
 from podling.simulate.store.schedule import Schedule
-from podling.simulate.store.traces import Trace
 from podling.simulate.store.watching import Watching
+from podling.simulate.traces import Trace
 
 #: `leader`, or the number of a member.
 Target = int | str

@@ -1,0 +1,6 @@
+"""A whole cluster in one process, on virtual time: API servers, scheduler, controllers, kubelets.
+
+A scenario acts as a `user` of a `world`. `runs` carries it out once without faults, and then with
+the `faults` of a seed: the same objects must be created, and the same `end_state` reached.
+See docs/decisions/0035-controllers-in-simulation.md.
+"""

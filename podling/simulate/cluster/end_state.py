@@ -1,0 +1,54 @@
+"""What must be the same in every run of a scenario, whatever the faults were. Pure.
+
+Uids, times, addresses, generated names and the choice of nodes differ between runs.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+IGNORED = frozenset({"managedFields", "generation", "observedGeneration", "allocatable"})
+"""Fields that are not compared, with all that is below them."""
+COMPARED_TEXTS = frozenset({
+    "completedIndexes", "currentRevision", "deployment.kubernetes.io/revision", "effect",
+    "failedIndexes", "finalizers", "image", "key", "kind", "lastScheduleTime", "phase", "pods",
+    "resources", "status", "storage", "type", "updateRevision",
+})  # fmt: skip
+"""Of other strings only the presence is compared."""
+
+
+def identity(obj: Object) -> str:
+    """Kind and key without the random part of a name: `Pod default/web-*`."""
+    name = meta.name(obj)
+    if prefix := meta.metadata(obj).get("generateName"):
+        is_ordinal = (meta.controller_of(obj) or {}).get("kind") == "StatefulSet"
+        name = name if is_ordinal else f"{prefix}*"
+    elif obj["kind"] == "PersistentVolume" and name.startswith("pvc-"):
+        name = f"of {obj['spec']['claimRef']['name']}"
+    elif obj["kind"] == "IPAddress":
+        name = f"of {obj['spec']['parentRef']['name']}"
+    return f"{obj['kind']} {meta.join_key(meta.namespace(obj), name)}"
+
+
+def facts(objects: Iterable[Object]) -> Counter[str]:
+    """A line for each field, such as `Job default/work .status.succeeded=6`."""
+    return Counter(line for obj in objects for line in _lines(f"{identity(obj)} ", "", obj))
+
+
+def _lines(path: str, field: str, value: object) -> Iterator[str]:
+    if isinstance(value, dict):
+        if field == "conditions" and "type" in value:
+            yield f"{path}.{value['type']}={value['status']}"
+            return
+        for name, inner in value.items():
+            if name not in IGNORED:
+                yield from _lines(f"{path}.{name}", name, inner)
+    elif isinstance(value, list):
+        for item in value:
+            yield from _lines(path, field, item)
+    elif isinstance(value, str) and field not in COMPARED_TEXTS:
+        yield path
+    else:
+        yield f"{path}={value}"

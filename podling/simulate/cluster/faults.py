@@ -1,0 +1,118 @@
+"""What goes wrong for a scheduler and its controllers, decided by an rng.
+
+Faults strike at writes, where they matter: the process is killed just before or just after one,
+or the request or its response is lost. Each watch lags on its own, so that caches disagree.
+"""
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable
+from enum import StrEnum
+from random import Random
+
+from podling.kube.client.transport import HttpRequest, HttpResponse, Transport, TransportError
+from podling.simulate.api_link import ApiLink
+from podling.simulate.traces import Trace
+
+LATENCY = (0.001, 0.01)
+"""Least and most seconds of a request, and of a piece of a watch that does not lag."""
+LAG = 8.0
+"""Seconds that a watch lags at most."""
+OUTAGE = 25.0
+"""Seconds that a partition lasts: longer than a leader's lease."""
+KILL_CHANCE = 0.2
+"""At a controller's write; divided by ten each time, so that the rare writers get their share."""
+
+
+class Fault(StrEnum):
+    """What may happen at one write."""
+
+    KILL_BEFORE = "kill-before"
+    KILL_AFTER = "kill-after"
+    LOST_REQUEST = "lost-request"
+    LOST_RESPONSE = "lost-response"
+    BROKEN_WATCHES = "broken-watches"
+    PARTITION = "partition"
+
+
+WEIGHTS = {
+    Fault.LOST_REQUEST: 10,
+    Fault.LOST_RESPONSE: 20,
+    Fault.BROKEN_WATCHES: 2,
+    Fault.PARTITION: 1,
+}
+
+
+class Faults:
+    """Decides for all replicas. Each seed has rates of its own, some of them zero."""
+
+    def __init__(self, rng: Random, trace: Trace) -> None:
+        self._rng = rng
+        self._trace = trace
+        self._loss_rate = rng.choice((0.0, 0.05, 0.15))
+        self._lag_rate = rng.choice((0.0, 0.05, 0.3))
+        self.active = False
+        self.killed: Counter[str] = Counter()
+        """By the controller that was writing."""
+
+    def latency(self) -> float:
+        return self._rng.uniform(*LATENCY)
+
+    def watch_delay(self) -> float:
+        lags = self.active and self._rng.random() < self._lag_rate
+        return self._rng.uniform(0, LAG) if lags else self.latency()
+
+    def at(self, controller: str, request: HttpRequest) -> Fault | None:
+        """What happens to this request."""
+        routine = "/leases" in request.path or "/events" in request.path
+        if not self.active or request.method == "GET" or routine:
+            return None
+        if self._rng.random() < KILL_CHANCE / 10 ** self.killed[controller]:
+            self.killed[controller] += 1
+            fault = self._rng.choice((Fault.KILL_BEFORE, Fault.KILL_AFTER))
+        elif self._rng.random() < self._loss_rate:
+            [fault] = self._rng.choices(list(WEIGHTS), list(WEIGHTS.values()))
+        else:
+            return None
+        self._trace.note(fault, f"{controller}: {request.method} {request.path}")
+        return fault
+
+
+class FaultyLink(ApiLink):
+    """Carries out what `Faults` decides."""
+
+    def __init__(self, transport: Transport, faults: Faults, kill: Callable[[], None]) -> None:
+        """`kill` ends the process that sends through this link."""
+        super().__init__(transport)
+        self._faults = faults
+        self._kill = kill
+        self.watch_delay = faults.watch_delay
+
+    async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
+        await asyncio.sleep(self._faults.latency())
+        fault = None if self.down else self._faults.at(_controller(), request)
+        if fault is Fault.KILL_BEFORE:
+            self._kill()
+        if fault is Fault.LOST_REQUEST:
+            raise TransportError("connection reset")
+        response = await super().request(request, timeout=timeout)
+        if fault is Fault.KILL_AFTER:
+            self._kill()
+        if fault is Fault.PARTITION:
+            self.down = True
+            asyncio.get_running_loop().call_later(OUTAGE, self._heal)
+        if fault in (Fault.BROKEN_WATCHES, Fault.PARTITION):
+            self.break_watches()
+        await asyncio.sleep(self._faults.latency())
+        if fault in (Fault.LOST_RESPONSE, Fault.PARTITION):
+            raise TransportError("connection reset")
+        return response
+
+    def _heal(self) -> None:
+        self.down = False
+
+
+def _controller() -> str:
+    """The owner of the running task, which is named like `job/worker-0`."""
+    task = asyncio.current_task()
+    return task.get_name().partition("/")[0] if task else ""

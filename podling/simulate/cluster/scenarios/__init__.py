@@ -1,0 +1,25 @@
+"""What users do to a simulated cluster; together the scenarios make every controller write.
+
+A scenario waits for each step to be complete, so that what is created does not depend on timing.
+"""
+
+from collections.abc import Mapping
+
+from podling.simulate.cluster.scenarios import apps, batch, housekeeping, nodes, storage
+from podling.simulate.cluster.world import Scenario
+
+SCENARIOS: Mapping[str, Scenario] = {
+    "deployments": apps.deployments,
+    "daemon-sets": apps.daemon_sets,
+    "autoscaling": apps.autoscaling,
+    "stateful-sets": storage.stateful_sets,
+    "volumes": storage.volumes,
+    "jobs": batch.jobs,
+    "cron-jobs": batch.cron_jobs,
+    "node-failure": nodes.node_failure,
+    "node-autoscaling": nodes.node_autoscaling,
+    "preemption": nodes.preemption,
+    "garbage": housekeeping.garbage,
+    "namespaces": housekeeping.namespaces,
+    "identity": housekeeping.identity,
+}

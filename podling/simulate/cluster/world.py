@@ -1,0 +1,170 @@
+"""Builds a simulated cluster, and runs one scenario in it."""
+
+import asyncio
+import contextlib
+import logging
+import tempfile
+import uuid
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from random import Random
+
+from podling.aiokit.tasks import TaskSet
+from podling.controlplane.controllers.manager import ControllerConfig
+from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.simulate.api_server import STANDALONE, TOKEN_KEY, MemoryApiServer, report_death
+from podling.simulate.cluster import credentials
+from podling.simulate.cluster.faults import Faults
+from podling.simulate.cluster.injected_bugs import ReplicaClasses
+from podling.simulate.cluster.machines import POD_NETWORK, Machines
+from podling.simulate.cluster.replicas import ReplicaDependencies, Replicas
+from podling.simulate.cluster.state import State
+from podling.simulate.cluster.user import User
+from podling.simulate.event_loop import Stuck, VirtualTime
+from podling.simulate.memory_storage import MemoryStorage
+from podling.simulate.traces import Trace, Violation
+
+#: Raises Violation or AssertionError if the cluster does not do what it should.
+Scenario = Callable[[User], Awaitable[None]]
+
+FINISHED_PODS_KEPT = 20
+API = replace(
+    STANDALONE,
+    service_range="10.0.0.0/16",
+    disabled_plugins=frozenset(),
+    not_ready_toleration_seconds=30,
+    unreachable_toleration_seconds=30,
+    bootstrap_seconds=3600,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class WorldConfig:
+    """Times in seconds."""
+
+    seed: int = 0
+    replicas: int = 2
+    nodes: int = 3
+    max_nodes: int = 4
+    """Of the node autoscaler."""
+    heartbeat: float = 10.0
+    """Between renewals of a node's lease; leaders renew five times as often. Renewals are most of
+    what an idle cluster costs, so a scenario of days wants fewer."""
+    epoch: float = 1_767_225_600.0
+    """The wall clock at the beginning: 2026-01-01T00:00:00Z."""
+    classes: ReplicaClasses = ReplicaClasses()  # noqa: RUF009 - frozen
+
+
+class World:
+    """One cluster, for one `run`. Nodes and user have an API server that is never killed."""
+
+    def __init__(self, config: WorldConfig) -> None:
+        self._config = config
+        self._rng = Random(config.seed)
+        self._storage = MemoryStorage()
+        self.time = VirtualTime(self._failed)
+        self.trace = Trace(lambda: self.time.now)
+        self.state = State(self.trace)
+        self.faults = Faults(self._rng, self.trace)
+
+    def run(self, scenario: Scenario) -> None:
+        """Start the cluster and carry the scenario out. Raises Violation, and what it raises."""
+        with tempfile.TemporaryDirectory(prefix="volumes-") as volumes, _logs_into(self.trace):
+            main = self.time.new_loop("world").create_task(self._run(scenario, Path(volumes)))
+            try:
+                self.time.run_until(
+                    lambda: main.done() or bool(self.trace.violation), lambda loop: None
+                )
+            except Stuck as error:
+                raise Violation("hot loop", str(error)) from None
+            finally:
+                violation, length = self.trace.violation, len(self.trace.lines)
+                self.time.close()
+                del self.trace.lines[length:]  # what abandoned tasks say is no part of the run
+        if violation is not None:
+            raise violation
+        main.result()
+
+    async def _run(self, scenario: Scenario, volumes: Path) -> None:
+        config, api = self._config, self._new_api_server()
+        TaskSet("state", report_death).spawn(self.state.follow(self._storage), name="follow")
+        await api.start()
+        machines = Machines(api, self._clock, self._rng, config.heartbeat)
+        self.state.observers.append(machines.run_containers)
+        replicas = Replicas(self._dependencies(machines, volumes))
+        for number in range(1, config.replicas + 1):
+            replicas.start(f"replica-{number}")
+        user = User(Client(api, user_agent="user"), self.state, machines, self.trace)
+        for _ in range(config.nodes):
+            name = await machines.create_instance(autoscaled=False)
+            await user.until_condition(kinds.NODE, name, "Ready")
+        await asyncio.sleep(1)  # for taints to go, and the objects of each namespace to come
+        await scenario(user)
+
+    def _dependencies(self, machines: Machines, volumes: Path) -> ReplicaDependencies:
+        config = self._config
+        controllers = ControllerConfig(
+            cluster_cidr=POD_NETWORK,
+            node_monitor_grace_period=5 * config.heartbeat,
+            root_ca=credentials.authority(),
+            signing_key=TOKEN_KEY,
+            service_account_key=TOKEN_KEY,
+            api_server="https://10.0.0.1",
+            volume_directory=volumes,
+            terminated_pod_gc_threshold=FINISHED_PODS_KEPT,
+            node_autoscaler=NodeAutoscalerConfig(config.max_nodes, scale_down_unneeded_time=60),
+        )
+        return ReplicaDependencies(
+            time=self.time,
+            clock=self._clock,
+            rng=self._rng,
+            trace=self.trace,
+            state=self.state,
+            faults=self.faults,
+            classes=config.classes,
+            new_api_server=self._new_api_server,
+            provider=machines,
+            controllers=controllers,
+            retry_period=config.heartbeat / 5,
+        )
+
+    def _new_api_server(self) -> MemoryApiServer:
+        return MemoryApiServer(self._clock, self._uid, API, storage=self._storage, rng=self._rng)
+
+    def _clock(self) -> float:
+        return self._config.epoch + self.time.now
+
+    def _uid(self) -> str:
+        return str(uuid.UUID(int=self._rng.getrandbits(128), version=4))
+
+    def _failed(self, process: str, error: BaseException | None, text: str) -> None:
+        self.trace.fail("no defect", f"{process}: {text}: {error!r}")
+
+
+class _TraceHandler(logging.Handler):
+    """A logged exception is a defect, even if the component goes on."""
+
+    def __init__(self, trace: Trace) -> None:
+        super().__init__(logging.WARNING)
+        self._trace = trace
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.exc_info:
+            self._trace.fail("no defect", self.format(record))
+        else:
+            self._trace.note("log", record.getMessage())
+
+
+@contextlib.contextmanager
+def _logs_into(trace: Trace) -> Iterator[None]:
+    logger, handler = logging.getLogger("podling"), _TraceHandler(trace)
+    propagated, logger.propagate = logger.propagate, False
+    logger.addHandler(handler)
+    try:
+        yield
+    finally:
+        logger.removeHandler(handler)
+        logger.propagate = propagated
