@@ -78,6 +78,8 @@ class EventRecorder:
         except Exception:
             log.exception("%s: cannot record %s on %s", self.name, reason, meta.key(obj))
             return
+        if series.throttled:
+            return
         key = (series.namespace, series.name)
         if key not in self._waiting and len(self._waiting) >= MAX_WAITING:
             self._dropped[self._component] += 1
@@ -117,7 +119,7 @@ class EventRecorder:
         except (ApiError, TransportError) as error:
             log.info("%s: event %s/%s was not written: %s", self.name, *key, error)
         series.written = counted
-        if series.count == counted:
+        if series.count == counted or series.throttled:
             del self._waiting[key]
 
     async def _write(self, series: Series) -> None:

@@ -1,15 +1,19 @@
 """Which Event objects are written for what happened; pure.
 
 The same event repeated for the same object is one Event whose `count` and `lastTimestamp`
-grow (the rule of client-go's EventAggregator, without its rate limits):
+grow:
 
     back-off restarting a     ->  Create  count 1
     back-off restarting a     ->  Bump    count 2
     back-off restarting b     ->  Create  count 1
+
+Events that differ only in their message are similar. Many of them are combined into one, and after
+a burst they are still counted, but rarely written. Source: client-go's EventCorrelator, whose rate
+limit is for all reasons together, so that a flood of one hides the others.
 """
 
 from collections import OrderedDict
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from podling.kube.objects import meta, names, timestamps
@@ -17,6 +21,11 @@ from podling.kube.objects.meta import Object
 
 MAX_MESSAGE: Final = 1024
 """Characters; longer messages are cut, as by upstream."""
+MAX_DISTINCT, WINDOW = 9, 600.0
+"""Messages of similar events that get an Event each, until there was none for WINDOW seconds."""
+COMBINED: Final = "(combined from similar events): "
+BURST, REFILL = 25, 300.0
+"""Writes of similar events in a row, and the seconds between further ones."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +55,18 @@ class Series:
     count: int = 0
     written: int = 0
     """The count that the API server has; 0 before it has the Event at all."""
+    throttled: bool = False
+    """Its last occurrence is not to be written."""
+
+
+@dataclass(slots=True)
+class _Similar:
+    """The series of similar events, and their token bucket."""
+
+    last: float
+    tokens: float = BURST
+    series: dict[str, Series] = field(default_factory=dict)
+    """By message, or COMBINED."""
 
 
 def happening(
@@ -63,30 +84,46 @@ def happening(
     }
     if len(message) > MAX_MESSAGE:
         message = message[: MAX_MESSAGE - 3] + "..."
-    reference = tuple((field, value) for field, value in involved.items() if value)
+    reference = tuple((name, value) for name, value in involved.items() if value)
     return Happening(component, reference, type_, reason, message)
 
 
 class SeriesMemory:
-    """The most recently used series, evicted in LRU order."""
+    """The most recently used groups of similar series, evicted in LRU order."""
 
     def __init__(self, capacity: int) -> None:
         self._capacity = capacity
-        self._series: OrderedDict[object, Series] = OrderedDict()
+        self._similar: OrderedDict[object, _Similar] = OrderedDict()
         self._last_stamp = 0
 
     def count(self, happening: Happening, now: float) -> Series:
         """The series that `happening` belongs to, with it counted. `now`: wall clock seconds."""
-        key = self._key(happening)
-        series = self._series.get(key)
+        similar, message = self._group(happening, now), happening.message
+        if message not in similar.series and now - similar.last > WINDOW:
+            similar.series.clear()
+        if message not in similar.series and len(similar.series) >= MAX_DISTINCT:
+            happening = replace(happening, message=(COMBINED + message)[:MAX_MESSAGE])
+            message = COMBINED
+        series = similar.series.get(message)
         if series is None:
-            series = self._series[key] = self._begin(happening, now)
-            if len(self._series) > self._capacity:
-                self._series.popitem(last=False)
-        self._series.move_to_end(key)
+            series = similar.series[message] = self._begin(happening, now)
+        similar.tokens = min(BURST, similar.tokens + max(0.0, now - similar.last) / REFILL)
+        # A new message is always written; there are only MAX_DISTINCT of them.
+        series.throttled = series.count > 0 and similar.tokens < 1
+        if not series.throttled:
+            similar.tokens -= 1
+        series.happening = happening
         series.count += 1
-        series.last = now
+        series.last = similar.last = now
         return series
+
+    def _group(self, happening: Happening, now: float) -> _Similar:
+        key = self._key(happening)
+        similar = self._similar.setdefault(key, _Similar(now))
+        self._similar.move_to_end(key)
+        if len(self._similar) > self._capacity:
+            self._similar.popitem(last=False)
+        return similar
 
     def _begin(self, happening: Happening, now: float) -> Series:
         involved = dict(happening.involved)
@@ -106,7 +143,7 @@ class SeriesMemory:
     def _key(happening: Happening) -> object:
         """The object's revision is no part of it: it is the same object."""
         fields = (item for item in happening.involved if item[0] != "resourceVersion")
-        said = (happening.component, happening.type, happening.reason, happening.message)
+        said = (happening.component, happening.type, happening.reason)
         return (tuple(fields), *said)
 
 
@@ -133,4 +170,8 @@ def event_object(series: Series, host: str) -> Object:
 
 def bump_patch(series: Series) -> dict[str, Any]:
     """The merge patch that counts an Event again."""
-    return {"count": series.count, "lastTimestamp": timestamps.format_time(series.last)}
+    return {
+        "count": series.count,
+        "message": series.happening.message,
+        "lastTimestamp": timestamps.format_time(series.last),
+    }

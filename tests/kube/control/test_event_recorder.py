@@ -83,7 +83,7 @@ async def test_too_much_is_dropped_and_said(
 ) -> None:
     recording = recorder(client)
     for number in range(MAX_WAITING + 2):
-        recording.event(POD, NORMAL, "R", str(number))
+        recording.event(POD, NORMAL, f"R{number}", str(number))
     await recording.start()
     await recording.stop()
     assert len(await events(client)) == MAX_WAITING

@@ -33,9 +33,22 @@ def test_a_newer_revision_of_the_object_is_the_same_object() -> None:
 
 def test_what_was_longest_unused_is_forgotten() -> None:
     memory = SeriesMemory(2)
-    for message in ("a", "b", "a", "c"):
-        count(memory, message)
-    assert [count(memory, "a"), count(memory, "b")] == [3, 1]
+    pods = [{**POD, "metadata": {"name": name}} for name in "abacab"]
+    assert [count(memory, "x", pod=pod) for pod in pods] == [1, 1, 2, 1, 3, 1]
+
+
+def test_many_similar_events_are_combined_until_there_is_a_pause() -> None:
+    memory = SeriesMemory(10)
+    assert [count(memory, str(number)) for number in range(12)] == [1] * 10 + [2, 3]
+    assert count(memory, "later", now=1000.0) == 1
+
+
+def test_after_a_burst_events_are_counted_but_written_every_five_minutes() -> None:
+    memory = SeriesMemory(10)
+    what = event_series.happening("kubelet", POD, "Warning", "BackOff", "again", "")
+    written = [now for now in range(0, 700, 7) if not memory.count(what, now).throttled]
+    assert written == [*range(0, 25 * 7, 7), 301, 602]
+    assert memory.count(what, 700).count == 101
 
 
 def test_names_differ_even_if_the_clock_stands_still() -> None:
