@@ -23,7 +23,7 @@ from podling.controlplane.controllers.indexes import (
 )
 from podling.controlplane.controllers.relations import Relate, Subscriptions
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import Reconciler, Result
+from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -53,7 +53,11 @@ class Controller(ABC):
             children = context.informers.informer(kind)
             children.add_index(CONTROLLER_INDEX, by_controller)
             self.also(children, self._owners_of)
-        self._reconciler = Reconciler(self.name, self.reconcile, context.backoff(), workers=workers)
+        self._superseded: dict[str, str] = {}
+        """By key, the resourceVersion that `write_status` has replaced."""
+        self._reconciler = Reconciler(
+            self.name, self._reconcile_current, context.backoff(), workers=workers
+        )
         self._subscriptions = Subscriptions()
 
     @abstractmethod
@@ -81,6 +85,25 @@ class Controller(ABC):
     async def stop(self) -> None:
         self._subscriptions.end()
         await self._reconciler.stop()
+
+    async def write_status(self, owner: Object, status: Object) -> bool:
+        """Write it if it has changed; returns whether it had. Raises ApiError or TransportError.
+
+        The owner is not reconciled again until the cache shows the write, since a status may be
+        the only record of what was done.
+        """
+        if status == (owner.get("status") or {}):
+            return False
+        written = await self.context.client.update(self.kind, {**owner, "status": status}, "status")
+        if meta.resource_version(written) != meta.resource_version(owner):
+            self._superseded[meta.key(owner)] = meta.resource_version(owner)
+        return True
+
+    async def _reconcile_current(self, key: str) -> Result:
+        if self._superseded.get(key) == self.owners.resource_version(key):
+            return DONE  # the informer will enqueue it
+        self._superseded.pop(key, None)
+        return await self.reconcile(key)
 
     def _owners_of(self, child: Object) -> list[str]:
         """The key of the owner that controls `child`, or of those that might adopt it."""

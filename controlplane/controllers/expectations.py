@@ -46,6 +46,9 @@ class Expectations:
         self._of(owner).deletes[key] = now + self._timeout
         self._owners[key] = owner
 
+    def expects(self, key: str) -> bool:
+        return key in self._owners
+
     def give_up(self, key: str) -> None:
         """The write failed."""
         if (owner := self._owners.pop(key, None)) is not None:

@@ -3,20 +3,19 @@
 Source: kube-controller-manager's RealPodControl and ControllerExpectations.
 """
 
-import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import adoption, batches
 from podling.controlplane.controllers.batches import FAILURES, Failure
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.expectations import Expectations
+from podling.controlplane.controllers.expected_writes import ExpectedWrites
 from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_controller
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.kinds import Kind
 from podling.kube.objects import generated_names, meta
-from podling.kube.objects.errors import Forbidden, NotFound
+from podling.kube.objects.errors import Forbidden
 from podling.kube.objects.meta import Object
 
 
@@ -31,7 +30,7 @@ class EventTexts:
 
 
 class PodControl:
-    """What the controller of owners of one kind does to their pods; subscribe `observe`."""
+    """What the controller of owners of one kind does to their pods."""
 
     def __init__(
         self, context: ControllerContext, owner_kind: Kind, texts: EventTexts = EventTexts()
@@ -40,29 +39,13 @@ class PodControl:
         self._context = context
         self._client = context.client
         self._kind = owner_kind
-        self._expectations = Expectations()
+        self.writes = ExpectedWrites(context, kinds.POD)
         self.pods = context.informers.informer(kinds.POD)
         self.pods.add_index(CONTROLLER_INDEX, by_controller)
-
-    def observe(self, key: str) -> None:
-        """The informer shows something new of that pod."""
-        self._expectations.observe(key, self.pods.get(key))
 
     async def claim(self, owner: Object) -> list[Object]:
         """The pods of `owner`, after adopting and releasing; see `adoption.claim_children`."""
         return await adoption.claim_children(self._client, self._kind, owner, self.pods)
-
-    def behind(self, owner: str) -> float:
-        """0 if the informer shows all that was done for the owner of that key.
-
-        Otherwise the number of pods is not known, and the owner is to be reconciled again when this
-        many seconds have passed, or a pod changes.
-        """
-        return self._expectations.pending(owner, asyncio.get_running_loop().time())
-
-    def forget(self, owner: str) -> None:
-        """The owner of that key is gone."""
-        self._expectations.forget(owner)
 
     async def create(self, owner: Object, pods: Sequence[Object]) -> Failure | None:
         """Create them in growing batches; returns the first failure. Records an Event for each."""
@@ -88,13 +71,10 @@ class PodControl:
         return generated_names.generate(f"{base}-", self._context.rng)
 
     async def _create(self, owner: Object, pod: Object) -> None:
-        key, name = meta.key(pod), meta.name(pod)
-        now = asyncio.get_running_loop().time()
-        self._expectations.expect_create(meta.key(owner), key, now)
+        name = meta.name(pod)
         try:
-            await self._client.create(kinds.POD, pod)
+            await self.writes.create(meta.key(owner), pod)
         except FAILURES as error:
-            self._expectations.give_up(key)
             if _is_namespace_terminating(error):
                 return  # the owner will follow
             # Each attempt is for another name; as one Event, which counts, it is for its prefix.
@@ -104,16 +84,10 @@ class PodControl:
         self._record(owner, name, NORMAL, "SuccessfulCreate", self._texts.created)
 
     async def _delete(self, owner: Object, pod: Object) -> None:
-        key, name = meta.key(pod), meta.name(pod)
-        now = asyncio.get_running_loop().time()
-        self._expectations.expect_delete(meta.key(owner), key, now)
+        name = meta.name(pod)
         try:
-            await self._client.delete(kinds.POD, name, meta.namespace(pod), uid=meta.uid(pod))
-        except NotFound:
-            self._expectations.give_up(key)
-            return
+            await self.writes.delete(meta.key(owner), pod)
         except FAILURES as error:
-            self._expectations.give_up(key)
             self._record(owner, name, WARNING, "FailedDelete", self._texts.not_deleted, error)
             raise
         self._record(owner, name, NORMAL, "SuccessfulDelete", self._texts.deleted)

@@ -24,7 +24,7 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube.client.client import Client, ObjectList
 from podling.kube.control.object_cache import Entry, IndexFunction, ObjectCache
 from podling.kube.control.reflector import Reflector, Source
-from podling.kube.kinds import Kind
+from podling.kube.kinds import Kind, find_kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -47,6 +47,7 @@ class Informer:
         self._cache = ObjectCache()
         self._subscribers: list[Subscriber] = []
         self._synced = asyncio.Event()
+        self._changing = False
         #: What `read` has complained about: reader and key -> resourceVersion.
         self._unreadable: dict[tuple[object, str], str] = {}
 
@@ -103,7 +104,7 @@ class Informer:
 
         None if there was none, and while a new subscriber is notified of what exists.
         """
-        return self._cache.previous(key)
+        return self._cache.previous(key) if self._changing else None
 
     def objects(self) -> list[Object]:
         """All objects decoded: for small kinds, or rarely."""
@@ -162,11 +163,21 @@ class Informer:
             await asyncio.sleep(0)
         changed = self._cache.replace(entries)
         self._synced.set()
-        for start in range(0, len(changed), SLICE):
-            for key in changed[start : start + SLICE]:
+        keys = iter(changed)
+        try:
+            for count, key in enumerate(keys, 1):
                 self._tell(key)
-            await asyncio.sleep(0)
+                if count % SLICE == 0:
+                    await asyncio.sleep(0)
+        except asyncio.CancelledError:
+            for key in keys:  # to the next list they will be no news
+                self._tell(key)
+            raise
         return revision
+
+    def mark_stale(self) -> None:
+        """Keep the objects, but be `synced` only after the next list."""
+        self._synced.clear()
 
     def clear(self) -> None:
         """The kind is gone: empty the cache, and end the wait for the first sync."""
@@ -181,8 +192,10 @@ class Informer:
         self._tell(self._cache.remove(obj))
 
     def _tell(self, key: str) -> None:
+        self._changing = True
         for subscriber in tuple(self._subscribers):
             self.notify(subscriber, key)
+        self._changing = False
 
     def _decoded(self, keys: list[str]) -> list[Object]:
         return [obj for key in keys if (obj := self._cache.get(key)) is not None]
@@ -235,10 +248,22 @@ class InformerFactory:
         for informer in self._informers.values():
             self._follow(informer)
 
+    def relist(self) -> None:
+        """Read everything again: once an informer is `synced`, it has every write before now."""
+        for source, task in tuple(self._following.items()):
+            task.cancel()
+            self._informers[source].mark_stale()
+            self._follow(self._informers[source])
+
     async def wait_synced(self) -> None:
-        """Until every informer there is now has been filled once."""
+        """Until every informer of a built-in kind is synced.
+
+        A custom kind cannot be listed while its conversion webhook is down, and that webhook's pod
+        may need the caller.
+        """
         for informer in tuple(self._informers.values()):
-            await informer.wait_synced()
+            if find_kind(informer.kind.api_version, informer.kind.kind) is not None:
+                await informer.wait_synced()
 
     async def stop(self) -> None:
         self._started = False

@@ -32,11 +32,18 @@ class StandbyInformers:
         await self._informers.stop()
 
     async def lead(self) -> None:
-        """This process leads: start them, unless they have been."""
-        if not self._started:
-            self._started = True
-            await self._informers.start()
+        """This process leads: when the informers are synced, they show all of the last term.
+
+        A warm cache may lag, and a leader that trusted it would do its predecessor's work again.
+        """
+        self._informers.relist()
+        await self._start_once()
 
     async def _start_later(self) -> None:
         await asyncio.sleep(self._delay)
-        await self.lead()
+        await self._start_once()
+
+    async def _start_once(self) -> None:
+        if not self._started:
+            self._started = True
+            await self._informers.start()

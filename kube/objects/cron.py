@@ -6,6 +6,7 @@ The same texts are accepted and refused, and in the same words, as by the parser
 API server and controller use (robfig/cron, its standard form of five fields).
 """
 
+import itertools
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -70,21 +71,25 @@ class Schedule:
     def next(self, after: datetime) -> datetime | None:
         """The first start later than `after`, in its time zone; None if there is none.
 
-        Where clocks are set forward, starts in the hour that is left out do not take place.
+        Where clocks are set forward, starts in the hour that is left out do not take place; where
+        they are set back, those in the repeated hour take place twice, as upstream.
         """
+        # By timestamps: datetimes of one zone are compared and added as the wall clock shows them.
+        instant = after.timestamp()
         if self.interval:
-            return after.replace(microsecond=0) + timedelta(seconds=self.interval)
-        day = after.date()
+            return datetime.fromtimestamp(int(instant) + self.interval, after.tzinfo)
+        day, first_hour = after.date(), after.hour - 1
         for _ in range(YEARS * 366):
-            if self._has(day):
-                for hour in sorted(self.hours):
-                    for minute in sorted(self.minutes):
-                        start = datetime(
-                            day.year, day.month, day.day, hour, minute, tzinfo=after.tzinfo
-                        )
-                        if start > after and _exists(start):
-                            return start
-            day += timedelta(days=1)
+            for hour in sorted(self.hours) if self._has(day) else ():
+                if hour < first_hour:
+                    continue
+                for fold, minute in itertools.product((0, 1), sorted(self.minutes)):
+                    start = datetime(
+                        day.year, day.month, day.day, hour, minute, tzinfo=after.tzinfo, fold=fold
+                    )
+                    if start.timestamp() > instant and _exists(start):
+                        return start
+            day, first_hour = day + timedelta(days=1), 0
         return None
 
     def _has(self, day: date) -> bool:

@@ -110,7 +110,9 @@ def plan_pods(
         ended = [pod for pod in here if pod_state.is_finished(pod)]
         plan.ended += ended
         alive = [pod for pod in here if not pod_state.is_finished(pod)]
-        plan.delete += ended + ([] if surging else alive[1:])
+        # With a surge each template may have a pod here, but none two.
+        oldest = {_hash(pod) if surging else None: pod for pod in reversed(alive)}
+        plan.delete += ended + [pod for pod in alive if pod not in oldest.values()]
         if want.run and not pods.get(meta.name(node)):
             plan.create.append(meta.name(node))
     known = {meta.name(node) for node in nodes}

@@ -1,13 +1,9 @@
 """DaemonSet: a pod on every node that it selects."""
 
-import asyncio
-from dataclasses import dataclass
-from random import Random
-
-from podling.aiokit.backoff import Backoff
 from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.apps import daemon_pods
 from podling.controlplane.controllers.apps.daemon_pods import DaemonPlan
+from podling.controlplane.controllers.apps.failed_pods import FailedPods
 from podling.controlplane.controllers.apps.history import POD_HASH_LABEL, History
 from podling.controlplane.controllers.batches import Failure
 from podling.controlplane.controllers.context import ControllerContext
@@ -18,48 +14,6 @@ from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-
-RETRY_FIRST, RETRY_CAP = 1.0, 900.0
-"""Seconds until a pod that failed is replaced, growing while its successors fail."""
-
-
-@dataclass(slots=True)
-class _Retry:
-    generation: int
-    backoff: Backoff
-    due: float
-    """From then on the next failed pod may be replaced, by the loop's clock."""
-
-
-class FailedPods:
-    """Replaces failed pods with back-off, so that a node does not fail them in a hot loop."""
-
-    def __init__(self, rng: Random) -> None:
-        self._rng = rng
-        self._retries: dict[str, dict[str, _Retry]] = {}
-        """By key of the DaemonSet and name of the node."""
-
-    def postpone(self, daemon_set: Object, plan: DaemonPlan) -> float:
-        """Take those out of `plan` whose time has not come; returns the seconds until the next."""
-        now, waits = asyncio.get_running_loop().time(), [0.0]
-        retries = self._retries.setdefault(meta.key(daemon_set), {})
-        for pod in [one for one in plan.ended if pod_state.phase(one) == "Failed"]:
-            node, generation = daemon_pods.target(pod), meta.generation(daemon_set)
-            retry = retries.get(node)
-            if retry is None or retry.generation != generation:
-                backoff = Backoff(RETRY_FIRST, RETRY_CAP, self._rng)
-                retry = retries[node] = _Retry(generation, backoff, now)
-            if retry.due > now:
-                plan.ended.remove(pod)
-                plan.delete.remove(pod)
-                waits.append(retry.due - now)
-            else:
-                retry.due = now + retry.backoff.next()
-        return min(filter(None, waits), default=0.0)
-
-    def forget(self, key: str) -> None:
-        """That DaemonSet is gone."""
-        self._retries.pop(key, None)
 
 
 class DaemonSetController(Controller):
@@ -75,8 +29,8 @@ class DaemonSetController(Controller):
         self._pods = PodControl(context, kinds.DAEMON_SET)
         self._history = History(context, kinds.DAEMON_SET, POD_HASH_LABEL)
         self._nodes = context.informers.informer(kinds.NODE)
-        self._failures = FailedPods(context.rng)
-        self.observe(self._pods.pods, self._pods.observe)
+        self._failures = FailedPods(context.rng, daemon_pods.target)
+        self.observe(self._pods.pods, self._pods.writes.observe)
         self.also(self._nodes, self._concerned)
 
     def _concerned(self, node: Object) -> list[str]:
@@ -91,7 +45,7 @@ class DaemonSetController(Controller):
     async def reconcile(self, key: str) -> Result:
         daemon_set = self.owners.get(key)
         if daemon_set is None:
-            self._pods.forget(key)
+            self._pods.writes.forget(key)
             self._failures.forget(key)
             return DONE
         if meta.is_deleting(daemon_set):
@@ -99,20 +53,20 @@ class DaemonSetController(Controller):
         revisions = await self._history.sync(daemon_set)
         current = meta.labels(revisions.current)[POD_HASH_LABEL]
         nodes = self._nodes.objects()
+        behind, postponed = self._pods.writes.behind(key), 0.0
         pods = daemon_pods.by_node(await self._pods.claim(daemon_set))
         now = self.context.clock()
         failure: Failure | None = None
-        behind, postponed = self._pods.behind(key), 0.0
         if not behind:
             plan = daemon_pods.plan_pods(daemon_set, nodes, pods)
-            postponed = self._failures.postpone(daemon_set, plan)
+            postponed = self._failures.postpone(daemon_set, plan.delete)
             if not (plan.create or plan.delete or postponed):
                 plan = daemon_pods.plan_update(daemon_set, nodes, pods, current, now)
             failure = await self._carry_out(daemon_set, plan, current)
             used = {meta.labels(pod).get(POD_HASH_LABEL) for some in pods.values() for pod in some}
             live = [one for one in revisions.all if meta.labels(one).get(POD_HASH_LABEL) in used]
             await self._history.truncate(daemon_set, revisions, live)
-        await self._write_status(
+        await self.write_status(
             daemon_set, daemon_pods.plan_status(daemon_set, nodes, pods, current, now)
         )
         if failure is not None:
@@ -131,7 +85,8 @@ class DaemonSetController(Controller):
         self, daemon_set: Object, plan: DaemonPlan, current: str
     ) -> Failure | None:
         for pod in plan.ended:
-            self._tell_ended(daemon_set, pod)
+            if pod in plan.delete:
+                self._record_ended(daemon_set, pod)
         failure = await self._pods.delete(daemon_set, plan.delete)
         fresh = [
             daemon_pods.new_pod(daemon_set, node, current, self._pods.name(meta.name(daemon_set)))
@@ -139,7 +94,7 @@ class DaemonSetController(Controller):
         ]
         return await self._pods.create(daemon_set, fresh) or failure
 
-    def _tell_ended(self, daemon_set: Object, pod: Object) -> None:
+    def _record_ended(self, daemon_set: Object, pod: Object) -> None:
         name, node = meta.name(pod), pod_state.node_name(pod)
         failed = pod_state.phase(pod) == "Failed"
         how = "failed" if failed else "succeeded"
@@ -150,11 +105,6 @@ class DaemonSetController(Controller):
             f"Found {how} daemon pod {meta.namespace(pod)}/{name} on node {node}, "
             "will try to kill it",
         )
-
-    async def _write_status(self, daemon_set: Object, status: Object) -> None:
-        if status != daemon_set.get("status"):
-            updated = {**daemon_set, "status": status}
-            await self.context.client.update(kinds.DAEMON_SET, updated, subresource="status")
 
 
 def _facts(node: Object | None) -> object:

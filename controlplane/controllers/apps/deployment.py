@@ -153,12 +153,26 @@ class DeploymentController(Controller):
             return created, Progress(deployment_status.FOUND, f'Found new replica set "{name}"')
         except ApiError as error:
             text = f'Failed to create new replica set "{name}": {error}'
-            self.context.recorder.event(deployment, WARNING, "ReplicaSetCreateError", text)
+            await self._report_not_created(deployment, text)
             raise
         replicas = rollout.size(created)
         if replicas:
-            self._tell_scaled(deployment, name, 0, replicas)
+            self._record_scaled(deployment, name, 0, replicas)
         return created, Progress(deployment_status.CREATED, f'Created new replica set "{name}"')
+
+    async def _report_not_created(self, deployment: Object, text: str) -> None:
+        reason, now = deployment_status.NOT_CREATED, self.context.clock()
+        self.context.recorder.event(deployment, WARNING, reason, text)
+        status = deployment.get("status") or {}
+        listed = deployment_status.set_condition(
+            status.get("conditions") or [],
+            deployment_status.PROGRESSING,
+            "False",
+            reason,
+            text,
+            now,
+        )
+        await self.write_status(deployment, {**status, "conditions": listed})
 
     async def _count_collision(self, deployment: Object) -> None:
         status = dict(deployment.get("status") or {})
@@ -185,10 +199,10 @@ class DeploymentController(Controller):
             },
         )
         if scale.changes:
-            self._tell_scaled(deployment, meta.name(one), before, scale.replicas)
+            self._record_scaled(deployment, meta.name(one), before, scale.replicas)
         return updated
 
-    def _tell_scaled(self, deployment: Object, name: str, before: int, after: int) -> None:
+    def _record_scaled(self, deployment: Object, name: str, before: int, after: int) -> None:
         direction = "up" if after > before else "down"
         text = f"Scaled {direction} replica set {name} from {before} to {after}"
         self.context.recorder.event(deployment, NORMAL, "ScalingReplicaSet", text)

@@ -24,6 +24,7 @@ MINIMUM_AVAILABLE = "MinimumReplicasAvailable"
 MINIMUM_UNAVAILABLE = "MinimumReplicasUnavailable"
 CREATED, FOUND = "NewReplicaSetCreated", "FoundNewReplicaSet"
 UPDATED, COMPLETE = "ReplicaSetUpdated", "NewReplicaSetAvailable"
+NOT_CREATED = "ReplicaSetCreateError"
 TIMED_OUT = "ProgressDeadlineExceeded"
 PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 

@@ -124,7 +124,7 @@ class DisruptionController(Controller):
         status = plan_status(budget, pods, expected, now)
         if not pods and status != budget.get("status"):
             self.context.recorder.event(budget, NORMAL, "NoPods", "No matching pods found")
-        await self._write(budget, status)
+        await self.write_status(budget, status)
         disrupted = status.get("disruptedPods", {}).values()
         due = [timestamps.parse_time(time) + DELETION_SECONDS - now for time in disrupted]
         return RequeueAfter(min(due)) if due else DONE
@@ -179,12 +179,7 @@ class DisruptionController(Controller):
             reason=disruption.SYNC_FAILED,
             message=why,
         )
-        await self._write(budget, status)
-
-    async def _write(self, budget: Object, status: Object) -> None:
-        if status != budget.get("status"):
-            updated = {**budget, "status": status}
-            await self.context.client.update(self.kind, updated, subresource="status")
+        await self.write_status(budget, status)
 
 
 def _selects(budget: Object, pod: Object) -> bool:

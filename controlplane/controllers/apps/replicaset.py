@@ -12,11 +12,14 @@ from podling.controlplane.controllers.pod_control import PodControl, pod_from_te
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
-from podling.kube.objects import conditions, meta
+from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
 
 BURST = 500
 """The most pods that are created or deleted in one go."""
+
+BACKOFF_CAP = 300.0
+"""Seconds between pods that keep failing."""
 
 REPLICA_FAILURE = "ReplicaFailure"
 
@@ -27,6 +30,8 @@ class ReplicaSetPlan:
 
     create: int = 0
     delete: tuple[Object, ...] = ()
+    wait: float = 0.0
+    """Seconds until missing pods may be created."""
 
 
 def plan_replica_set(
@@ -37,12 +42,28 @@ def plan_replica_set(
         return ReplicaSetPlan()
     active = [pod for pod in mine if pod_state.is_active(pod)]
     missing = replica_set["spec"].get("replicas", 1) - len(active)
+    if missing > 0 and (wait := _back_off(mine, missing, now)):
+        return ReplicaSetPlan(wait=wait)
     if missing >= 0:
         return ReplicaSetPlan(create=min(missing, BURST))
     surplus = min(-missing, BURST)
     return ReplicaSetPlan(
         delete=tuple(pod_ranking.rank_for_deletion(active, related, surplus, now))
     )
+
+
+def _back_off(mine: Sequence[Object], missing: int, now: float) -> float:
+    """Seconds to wait where pods fail as soon as they are created, as those that a node rejects.
+
+    It doubles with each round of failures, and counts from the creation of the last failed pod:
+    one that had run for a while is replaced immediately. Upstream does not wait at all.
+    """
+    failed = [pod for pod in mine if pod_state.phase(pod) == "Failed" and not meta.is_deleting(pod)]
+    rounds = len(failed) // missing
+    if rounds < 2:
+        return 0.0
+    last = max(timestamps.parse_time(meta.metadata(pod)["creationTimestamp"]) for pod in failed)
+    return max(0.0, last + min(BACKOFF_CAP, 2.0 ** min(rounds - 1, 20)) - now)
 
 
 def plan_status(
@@ -100,24 +121,26 @@ class ReplicaSetController(Controller):
         super().__init__(context, kind, owns=(kinds.POD,), workers=workers)
         self.owners.add_index(CONTROLLER_INDEX, by_controller)
         self._pods = PodControl(context, kind)
-        self.observe(self._pods.pods, self._pods.observe)
+        self.observe(self._pods.pods, self._pods.writes.observe)
 
     async def reconcile(self, key: str) -> Result:
         owner = self.owners.get(key)
         if owner is None:
-            self._pods.forget(key)
+            self._pods.writes.forget(key)
             return DONE
+        behind = self._pods.writes.behind(key)
         mine = await self._pods.claim(owner)
-        failure: Failure | None = None
-        behind = self._pods.behind(key)
+        plan = ReplicaSetPlan()
         if not behind:
             plan = plan_replica_set(owner, mine, self._related(owner), self.context.clock())
-            failure = await self._carry_out(owner, plan)
-        await self._write_status(owner, mine, failure)
+        failure = await self._carry_out(owner, plan)
+        reason = "FailedDelete" if plan.delete else "FailedCreate"
+        reported = None if failure is None else (reason, str(failure))
+        await self.write_status(owner, plan_status(owner, mine, reported, self.context.clock()))
         if failure is not None:
             raise failure
         available = next_availability(owner, mine, self.context.clock())
-        waits = [wait for wait in (behind, available) if wait]
+        waits = [wait for wait in (behind, available, plan.wait) if wait]
         return RequeueAfter(min(waits)) if waits else DONE
 
     def _related(self, owner: Object) -> list[Object]:
@@ -132,12 +155,3 @@ class ReplicaSetController(Controller):
         names = (self._pods.name(meta.name(owner)) for _ in range(plan.create))
         fresh = [pod_from_template(owner, template, name) for name in names]
         return await self._pods.create(owner, fresh)
-
-    async def _write_status(
-        self, owner: Object, mine: Sequence[Object], failure: Failure | None
-    ) -> None:
-        told = None if failure is None else ("FailedCreate", str(failure))
-        status = plan_status(owner, mine, told, self.context.clock())
-        if status != owner.get("status"):
-            updated = {**owner, "status": status}
-            await self.context.client.update(self.kind, updated, subresource="status")

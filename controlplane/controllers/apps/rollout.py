@@ -131,7 +131,8 @@ def plan_scale_down(deployment: Object, new: Object, old: Sequence[Object]) -> l
         broken = min(spare, max(0, size(one) - available(one)))
         sizes[meta.uid(one)] -= broken
         spare -= broken
-    surplus = sum(map(available, [new, *old])) - bounds.minimum
+    # A ReplicaSet that was just scaled down still reports the pods that it is about to delete.
+    surplus = sum(min(size(one), available(one)) for one in (new, *old)) - bounds.minimum
     for one in oldest_first:
         going = max(0, min(surplus, sizes[meta.uid(one)]))
         sizes[meta.uid(one)] -= going

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from podling.controlplane.controllers import batches, pod_state
 from podling.controlplane.controllers.apps import stateful_claims, stateful_pods
+from podling.controlplane.controllers.apps.failed_pods import FailedPods
 from podling.controlplane.controllers.apps.history import History
 from podling.controlplane.controllers.apps.stateful_pods import StatefulPlan
 from podling.controlplane.controllers.batches import Failure
@@ -12,10 +13,10 @@ from podling.controlplane.controllers.controller import Controller
 from podling.controlplane.controllers.indexes import NAMESPACE_INDEX
 from podling.controlplane.controllers.pod_control import EventTexts, PodControl
 from podling.kube import kinds
-from podling.kube.control.event_recorder import NORMAL
+from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta
-from podling.kube.objects.errors import AlreadyExists, NotFound
+from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
 
 REVISION_HASH_LABEL = "controller.kubernetes.io/hash"
@@ -41,8 +42,9 @@ class StatefulSetController(Controller):
         )
         self._pods = PodControl(context, kinds.STATEFUL_SET, TEXTS)
         self._history = History(context, kinds.STATEFUL_SET, REVISION_HASH_LABEL)
+        self._failures = FailedPods(context.rng, meta.name)
         self._claims = context.informers.informer(kinds.PERSISTENT_VOLUME_CLAIM)
-        self.observe(self._pods.pods, self._pods.observe)
+        self.observe(self._pods.pods, self._pods.writes.observe)
         self.also(self._claims, self._claimants)
 
     def _claimants(self, claim: Object) -> list[str]:
@@ -59,12 +61,14 @@ class StatefulSetController(Controller):
     async def reconcile(self, key: str) -> Result:
         stateful_set = self.owners.get(key)
         if stateful_set is None:
-            self._pods.forget(key)
+            self._pods.writes.forget(key)
+            self._failures.forget(key)
             return DONE
         if meta.is_deleting(stateful_set):
             return DONE
         revisions = await self._history.sync(stateful_set)
         found = stateful_pods.templates(stateful_set, revisions)
+        behind = self._pods.writes.behind(key)
         pods = [
             pod
             for pod in await self._pods.claim(stateful_set)
@@ -72,23 +76,23 @@ class StatefulSetController(Controller):
         ]
         now = self.context.clock()
         failure: Failure | None = None
-        behind, stale = self._pods.behind(key), False
+        postponed, stale = 0.0, False
         if not behind:
             await self._keep_identities(stateful_set, pods)
             plan = stateful_pods.plan_pods(stateful_set, found, pods, now)
+            postponed = self._failures.postpone(stateful_set, plan.delete)
             stale = any(map(self._waits_for_claims, plan.create))
             failure = None if stale else await self._carry_out(stateful_set, plan)
             used = [revisions.named(stateful_pods.revision(pod)) for pod in pods]
             await self._history.truncate(stateful_set, revisions, (*used, found.current))
-        status = stateful_pods.plan_status(stateful_set, found, pods, now)
-        if status != stateful_set.get("status"):
-            updated = {**stateful_set, "status": status}
-            await self.context.client.update(kinds.STATEFUL_SET, updated, subresource="status")
+        await self.write_status(
+            stateful_set, stateful_pods.plan_status(stateful_set, found, pods, now)
+        )
         if failure is not None:
             raise failure
         wait = stateful_set["spec"].get("minReadySeconds") or 0
         times = [pod_state.available_in(pod, wait, now) for pod in pods]
-        waits = [one for one in (behind, CLAIM_RETRY if stale else 0, *times) if one]
+        waits = [one for one in (behind, postponed, CLAIM_RETRY if stale else 0, *times) if one]
         return RequeueAfter(min(waits)) if waits else DONE
 
     async def _carry_out(self, stateful_set: Object, plan: StatefulPlan) -> Failure | None:
@@ -109,6 +113,13 @@ class StatefulSetController(Controller):
                 await self.context.client.create(kinds.PERSISTENT_VOLUME_CLAIM, claim)
             except AlreadyExists:
                 continue
+            except ApiError as error:
+                text = (
+                    f"create Claim {meta.name(claim)} for Pod {meta.name(pod)} in StatefulSet "
+                    f"{meta.name(stateful_set)} failed error: {error}"
+                )
+                self.context.recorder.event(stateful_set, WARNING, "FailedCreate", text)
+                raise
             text = (
                 f"create Claim {meta.name(claim)} Pod {meta.name(pod)} in StatefulSet "
                 f"{meta.name(stateful_set)} success"

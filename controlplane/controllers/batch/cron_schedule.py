@@ -41,16 +41,19 @@ def starts(cron_job: Object, now: float) -> Starts:
     schedule, zone = _schedule(cron_job), _zone(cron_job)
     spec, status = cron_job["spec"], cron_job.get("status") or {}
     since = status.get("lastScheduleTime") or meta.metadata(cron_job)["creationTimestamp"]
-    earliest, current = timestamps.parse_time(since), datetime.fromtimestamp(now, zone)
+    earliest = timestamps.parse_time(since)
     deadline = spec.get("startingDeadlineSeconds")
     if deadline is not None:
         earliest = max(earliest, now - deadline)
     due, missed = None, 0
     start = schedule.next(datetime.fromtimestamp(earliest, zone))
-    while start is not None and start <= current:
+    if start is None:
+        text = f"invalid schedule: {spec['schedule']} : it names no time that will ever come"
+        raise ScheduleError("InvalidSchedule", text)
+    while start is not None and start.timestamp() <= now:
         due, missed = start, missed + 1
         if missed > MISSED_MANY:  # however many there are, the last one counts
-            due = _last(schedule, start, current)
+            due = _last(schedule, start, now)
         start = schedule.next(due)
     late = due is not None and deadline is not None and due.timestamp() + deadline < now
     upcoming = None if start is None else max(0.0, start.timestamp() - now)
@@ -62,11 +65,11 @@ def job_name(cron_job: Object, start: datetime) -> str:
     return f"{meta.name(cron_job)}-{int(start.timestamp()) // 60}"
 
 
-def _last(schedule: Schedule, start: datetime, now: datetime) -> datetime:
+def _last(schedule: Schedule, start: datetime, now: float) -> datetime:
     """The last start up to `now`, found by halves between `start` and `now`."""
-    while (following := schedule.next(start)) is not None and following <= now:
-        middle = schedule.next(start + (now - start) / 2)
-        start = middle if middle is not None and middle <= now else following
+    while (following := schedule.next(start)) is not None and following.timestamp() <= now:
+        middle = schedule.next(datetime.fromtimestamp((start.timestamp() + now) / 2, start.tzinfo))
+        start = middle if middle is not None and middle.timestamp() <= now else following
     return start
 
 

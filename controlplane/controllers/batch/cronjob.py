@@ -31,14 +31,13 @@ class CronJobController(Controller):
         if cron_job is None:
             return DONE
         jobs = indexes.controlled_by(self._jobs, cron_job)
-        jobs = await self._clean_up(cron_job, jobs)
         status = self._followed(cron_job, await self._with_unseen(cron_job, jobs))
         wait = None
         if not meta.is_deleting(cron_job) and not cron_job["spec"].get("suspend"):
             wait = await self._schedule(cron_job, jobs, status)
-        if status != (cron_job.get("status") or {}):
-            updated = {**cron_job, "status": status}
-            await self.context.client.update(kinds.CRON_JOB, updated, subresource="status")
+        await self.write_status(cron_job, status)
+        # Only now: until the status has its time, a Job is the only sign that it was started.
+        await self._clean_up(cron_job, jobs)
         return DONE if wait is None else RequeueAfter(wait + SLACK)
 
     async def _schedule(
@@ -150,8 +149,8 @@ class CronJobController(Controller):
             status["lastSuccessfulTime"] = last
         return status
 
-    async def _clean_up(self, cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
-        """Delete the oldest finished Jobs beyond the limits; returns the others."""
+    async def _clean_up(self, cron_job: Object, jobs: Sequence[Object]) -> None:
+        """Delete the oldest finished Jobs beyond the limits."""
         gone = []
         for kind, field, default in (
             (job_pods.COMPLETE, "successfulJobsHistoryLimit", 3),
@@ -168,7 +167,6 @@ class CronJobController(Controller):
         for job in gone:
             if not meta.is_deleting(job):
                 await self._delete(cron_job, meta.name(job), meta.uid(job))
-        return [job for job in jobs if job not in gone]
 
     async def _delete(self, cron_job: Object, name: str, uid: str) -> None:
         try:

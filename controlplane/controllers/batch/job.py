@@ -21,6 +21,14 @@ MANAGER = "kubernetes.io/job-controller"
 INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
 AT_A_TIME = 50
 """Concurrent requests."""
+TRACKED_INDEX = "controllers/tracking-job"
+
+
+def by_tracking_job(pod: Object) -> list[str]:
+    """TRACKED_INDEX: pods with the finalizer by the key of their Job; `NAMESPACE/` if orphaned."""
+    controller = meta.controller_of(pod) or {"kind": kinds.JOB.kind, "name": ""}
+    tracked = job_tally.has_finalizer(pod) and controller["kind"] == kinds.JOB.kind
+    return [meta.join_key(meta.namespace(pod), controller["name"])] if tracked else []
 
 
 class JobController(Controller):
@@ -31,14 +39,15 @@ class JobController(Controller):
         super().__init__(context, kinds.JOB, owns=(kinds.POD,), workers=workers)
         self._backoff = backoff
         self._pods = PodControl(context, kinds.JOB)
-        self._pods.pods.add_index(indexes.NAMESPACE_INDEX, indexes.by_namespace)
-        self.observe(self._pods.pods, self._pods.observe)
+        self._pods.pods.add_index(TRACKED_INDEX, by_tracking_job)
+        self.also(self._pods.pods, by_tracking_job)
+        self.observe(self._pods.pods, self._pods.writes.observe)
 
     async def reconcile(self, key: str) -> Result:
         job = self.owners.get(key)
+        await self._release(self._orphans(key, job))
         if job is None:
-            self._pods.forget(key)
-            await self._release(self._orphans(key))
+            self._pods.writes.forget(key)
             return DONE
         if job["spec"].get("managedBy", MANAGER) != MANAGER:
             return DONE
@@ -46,14 +55,12 @@ class JobController(Controller):
             held = filter(job_tally.has_finalizer, indexes.controlled_by(self._pods.pods, job))
             await self._release(held)
             return await self._expire(job)
-        behind = self._pods.behind(key)
+        behind = self._pods.writes.behind(key)
         pods = await self._confirm(job, await self._pods.claim(job))
         now = self.context.clock()
         plan = job_pods.plan_job(job, pods, now, self._backoff, bool(behind))
-        if plan.status != job.get("status"):
-            updated = {**job, "status": plan.status}
-            await self.context.client.update(kinds.JOB, updated, subresource="status")
-            self._tell_changes(job, plan.status)
+        if await self.write_status(job, plan.status):
+            self._record_changes(job, plan.status)
         await self._release(plan.release)
         await self._carry_out(job, pods, plan)
         waits = [one for one in (behind, plan.wait) if one]
@@ -62,8 +69,7 @@ class JobController(Controller):
     async def _confirm(self, job: Object, pods: Sequence[Object]) -> list[Object]:
         """The pods, with the newest state of each that is to be counted now.
 
-        The copy of a controller that has just begun to lead may be from before its predecessor
-        counted a pod and took the finalizer away.
+        The cached one may be from before the pod was counted and its finalizer taken away.
         """
         tally = Tally(job, pods)
         newest: dict[str, Object | None] = {}
@@ -130,16 +136,10 @@ class JobController(Controller):
             if failure is not None:
                 raise failure
 
-    def _orphans(self, key: str) -> list[Object]:
-        """Pods whose Job is gone and which still have its finalizer."""
-        namespace, name = meta.split_key(key)
-        return [
-            pod
-            for pod in self._pods.pods.by_index(indexes.NAMESPACE_INDEX, namespace)
-            if job_tally.has_finalizer(pod)
-            and (controller := meta.controller_of(pod)) is not None
-            and (controller.get("kind"), controller.get("name")) == (kinds.JOB.kind, name)
-        ]
+    def _orphans(self, key: str, job: Object | None) -> list[Object]:
+        """Pods with the finalizer whose Job is gone, was replaced by `job`, or has left them."""
+        pods = self._pods.pods.by_index(TRACKED_INDEX, key)
+        return [pod for pod in pods if job is None or not meta.is_controlled_by(pod, job)]
 
     async def _expire(self, job: Object) -> Result:
         """Delete a finished Job when its time is up."""
@@ -160,13 +160,14 @@ class JobController(Controller):
                 meta.name(job),
                 meta.namespace(job),
                 uid=meta.uid(job),
+                resource_version=meta.resource_version(job),  # its TTL may have been extended
                 propagation_policy="Foreground",
             )
         except NotFound:
             return DONE
         return DONE
 
-    def _tell_changes(self, job: Object, status: Object) -> None:
+    def _record_changes(self, job: Object, status: Object) -> None:
         """Events for conditions that have changed."""
         before = (job.get("status") or {}).get("conditions")
         for one in status.get("conditions") or ():

@@ -256,12 +256,19 @@ def _account(plan: JobPlan, tally: Tally, end: End | None) -> None:
     counted = [pod for pod in tally.counted_failures if meta.uid(pod) not in waiting]
     lists["failed"] += map(meta.uid, counted)
     over = end is not None or meta.is_deleting(tally.job)
+    # What is deleted because the Job was suspended or scaled down has not failed.
+    surplus = {meta.uid(pod) for pod in plan.delete}
     plan.release = [
         pod
         for pod in tally.pods
         if has_finalizer(pod)
         and meta.uid(pod) not in waiting
-        and (over or pod_state.phase(pod) == "Succeeded" or tally.is_failed(pod))
+        and (
+            over
+            or meta.uid(pod) in surplus
+            or pod_state.phase(pod) == "Succeeded"
+            or tally.is_failed(pod)
+        )
     ]
     status["uncountedTerminatedPods"] = {key: uids for key, uids in lists.items() if uids}
     if tally.is_indexed:

@@ -19,9 +19,9 @@ from podling.controlplane.controllers.housekeeping.owner_graph import (
     OwnerGraph,
 )
 from podling.controlplane.controllers.housekeeping.owner_lookup import Owner, OwnerLookup
-from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.controlplane.controllers.served_kinds import PERIOD, ServedKinds
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
@@ -81,7 +81,7 @@ class GarbageCollector:
 
     def observe(self, kind: Kind, informer: Informer, key: str) -> None:
         """An object of a kind has changed."""
-        for uid in self._graph.observe(kind, key, informer.get(key)):
+        for uid in sorted(self._graph.observe(kind, key, informer.get(key))):
             self._reconciler.enqueue(uid)
 
     async def _reconcile(self, uid: str) -> Result:
@@ -94,15 +94,15 @@ class GarbageCollector:
             elif node.is_deleting_dependents:
                 await self._finish_foreground(node)
             elif node.owners:
-                await self._check_owners(node)
+                return await self._check_owners(node)
         except NotFound:
             return DONE
         return DONE
 
-    async def _check_owners(self, node: Node) -> None:
+    async def _check_owners(self, node: Node) -> Result:
         obj = self._read(node)
         if obj is None:
-            return
+            return DONE
         owners = [(one, await self._owners.state(one, obj)) for one in meta.owner_references(obj)]
         has_dependents = any(True for _ in self._graph.dependents(node.uid))
         plan = plan_dependent(node, owners, has_dependents=has_dependents)
@@ -111,6 +111,9 @@ class GarbageCollector:
             await self._patch(node, kept, meta.resource_version(obj))
         if plan.delete:
             await self._delete(node, plan.delete, obj)
+        # An owner may come and go before its kind is discovered, and then no event will show it.
+        unresolved = any(state is Owner.UNRESOLVED for _, state in owners)
+        return RequeueAfter(PERIOD) if unresolved else DONE
 
     async def _finish_foreground(self, node: Node) -> None:
         """Let the owner go when nothing that blocks it is left; else see to what is left."""

@@ -1,21 +1,25 @@
 """Pods of nodes that no longer exist are removed: no kubelet is left to stop them.
 
+For the same reason a pod that is deleted before it has a node is marked as failed here.
 The control plane's own are left alone: they are on replicas, which are no Nodes.
 
 Source: the Kubernetes document "Pod Lifecycle: garbage collection of Pods".
 """
 
-from podling.controlplane.controllers import pod_state
+from podling.controlplane.controllers import pod_disruption, pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import meta
-from podling.kube.objects.errors import Conflict, NotFound
+from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 
 MIRROR = "kubernetes.io/config.mirror"
+ORPHANED = ("DeletionByPodGC", "PodGC: node no longer exists")
+UNSCHEDULED = "(unscheduled)"
+"""The key for pods that are deleted before they have a node; no node can have this name."""
 
 
 class PodGcController:
@@ -25,6 +29,7 @@ class PodGcController:
 
     def __init__(self, context: ControllerContext, workers: int, quarantine: float) -> None:
         """`quarantine`: seconds that a missing node has to come back, under the same name."""
+        self._context = context
         self._client = context.client
         self._quarantine = quarantine
         self._nodes = context.informers.informer(kinds.NODE)
@@ -45,16 +50,24 @@ class PodGcController:
         await self._reconciler.stop()
 
     def _node_changed(self, name: str) -> None:
-        if not self._nodes.resource_version(name):
+        if name == UNSCHEDULED:
+            self._reconciler.enqueue(name)
+        elif not self._nodes.resource_version(name):
             self._reconciler.enqueue_after(name, self._quarantine)
 
     def _bound_to_nothing(self, pod: Object) -> list[str]:
         node = pod_state.node_name(pod)
         if MIRROR in meta.annotations(pod) and meta.labels(pod).get("tier") == "control-plane":
             return []
-        return [node] if node and not self._nodes.resource_version(node) else []
+        if not node:
+            return [UNSCHEDULED] if meta.is_deleting(pod) and meta.finalizers(pod) else []
+        return [] if self._nodes.resource_version(node) else [node]
 
     async def _reconcile(self, key: str) -> Result:
+        if key == UNSCHEDULED:
+            for pod in filter(meta.is_deleting, self._pods.by_index(NODE_INDEX, "")):
+                await pod_disruption.mark_failed(self._client, pod)
+            return DONE
         pods = [pod for pod in self._pods.by_index(NODE_INDEX, key) if self._bound_to_nothing(pod)]
         if not pods or self._nodes.resource_version(key):
             return DONE
@@ -62,14 +75,5 @@ class PodGcController:
             await self._client.get(kinds.NODE, key)
         except NotFound:
             for pod in pods:
-                await self._remove(pod)
+                await pod_disruption.disrupt(self._context, pod, *ORPHANED, force=True)
         return DONE
-
-    async def _remove(self, pod: Object) -> None:
-        name, namespace = meta.name(pod), meta.namespace(pod)
-        try:
-            await self._client.delete(
-                kinds.POD, name, namespace, grace_period_seconds=0, uid=meta.uid(pod)
-            )
-        except (NotFound, Conflict):
-            return

@@ -59,6 +59,8 @@ class ResourceQuotaController:
         quota = self._quotas.get(key)
         if quota is not None and _hard(quota) != (quota.get("status") or {}).get("hard"):
             self._reconciler.enqueue(key)
+        else:  # what was charged to it may be gone already
+            self._reconciler.enqueue_after(key, SETTLE_SECONDS)
 
     def _object_changed(self, kind: Kind, informer: Informer, key: str) -> None:
         namespace, _ = meta.split_key(key)

@@ -20,8 +20,7 @@ class CloudNodeController(Controller):
     """Reconciles the names of Nodes."""
 
     def __init__(self, context: ControllerContext, provider: CloudProvider) -> None:
-        super().__init__(context, kinds.NODE)
-        self.name = "cloud-node"
+        super().__init__(context, kinds.NODE, name="cloud-node")
         self._provider = provider
 
     async def reconcile(self, key: str) -> Result:
@@ -29,18 +28,17 @@ class CloudNodeController(Controller):
         if node is None or meta.is_deleting(node):
             return DONE
         provider_id = (node.get("spec") or {}).get("providerID")
-        if provider_id and not provider_id.startswith(f"{self._provider.name}://"):
-            return DONE  # of another provider, or hollow
-        if conditions.status_of(node, "Ready") != conditions.TRUE:
-            if key not in await self._provider.instances():
-                text = f"Deleting node {key} because it does not exist in the cloud provider"
-                self.context.recorder.event(node, NORMAL, "DeletingNode", text)
-                await self._delete(key, meta.uid(node))
-                return DONE
+        own = f"{self._provider.name}://{key}"
+        if not provider_id and key in await self._provider.instances():
+            await self.context.client.patch(kinds.NODE, key, {"spec": {"providerID": own}})
+        # Other Nodes are hollow, of another provider, or were registered by hand.
+        if provider_id != own or conditions.status_of(node, "Ready") == conditions.TRUE:
+            return DONE
+        if key in await self._provider.instances():
             return RequeueAfter(RECHECK)
-        identity = f"{self._provider.name}://{key}"
-        if not provider_id:
-            await self.context.client.patch(kinds.NODE, key, {"spec": {"providerID": identity}})
+        text = f"Deleting node {key} because it does not exist in the cloud provider"
+        self.context.recorder.event(node, NORMAL, "DeletingNode", text)
+        await self._delete(key, meta.uid(node))
         return DONE
 
     async def _delete(self, name: str, uid: str) -> None:

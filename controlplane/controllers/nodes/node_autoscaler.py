@@ -1,31 +1,34 @@
-"""Node autoscaler: another node when pods fit nowhere, one node less when it has nothing to do.
+"""Node autoscaler: another node when pods fit nowhere, one node less when it can be spared.
 
     a pod is Unschedulable, and an empty node like the others would take it    create an instance
-    an instance that was created so has no pod but daemons for `idle` seconds  cordon it, delete it
+    an instance that was created so has been unneeded for a while              drain it, delete it
 
-One step at a time: while a new node is on its way, no other is created.
+One step at a time: while a new node is on its way, no other is created. A taint marks the node
+that is being drained, so that the next leader goes on with it. `node_fit` decides.
 Source: the Kubernetes document "Node Autoscaling".
 """
 
 import asyncio
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
+from podling.controlplane.controllers.nodes import node_fit, taints
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
+from podling.controlplane.controllers.nodes.node_fit import Host
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
-from podling.kube.objects import conditions, meta, pod_resources, resource_lists
-from podling.kube.objects.errors import NotFound
+from podling.kube.objects import meta
+from podling.kube.objects.errors import NotFound, TooManyRequests
 from podling.kube.objects.meta import Object
-from podling.kube.objects.node_selection import node_selection
-from podling.kube.objects.quantity import ZERO
+from podling.kube.objects.node_selection import NO_SCHEDULE, taints_of
 
-HOST_NAME = "kubernetes.io/hostname"
+DRAINING = "ToBeDeletedByClusterAutoscaler"
 PERIOD = 2.0
 """Seconds between two looks while a node is on its way or idle."""
 
@@ -37,31 +40,6 @@ class NodeAutoscalerConfig:
     max_nodes: int
     scale_down_unneeded_time: float = 600.0
     """Seconds that a node has to be idle before it goes."""
-
-
-def would_fit(pod: Object, like: Object) -> bool:
-    """Whether an empty node like the given one would take the pod."""
-    labels = {key: text for key, text in meta.labels(like).items() if key != HOST_NAME}
-    if not node_selection(pod["spec"]).matches("", labels):
-        return False
-    room = resource_lists.parse((like.get("status") or {}).get("allocatable"))
-    needed = pod_resources.of_pod(pod["spec"], pod_resources.REQUESTS)
-    return all(amount <= room.get(name, ZERO) for name, amount in needed.items())
-
-
-def is_unschedulable(pod: Object) -> bool:
-    condition = conditions.of(pod, "PodScheduled") or {}
-    refused = (condition.get("status"), condition.get("reason")) == ("False", "Unschedulable")
-    return refused and pod_state.is_active(pod) and not pod_state.node_name(pod)
-
-
-def is_idle(pods: Iterable[Object]) -> bool:
-    """Whether nothing but daemons runs there."""
-    return all(
-        pod_state.is_finished(pod)
-        or (meta.controller_of(pod) or {}).get("kind") == kinds.DAEMON_SET.kind
-        for pod in pods
-    )
 
 
 class NodeAutoscaler:
@@ -78,7 +56,8 @@ class NodeAutoscaler:
         self._nodes = context.informers.informer(kinds.NODE)
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(NODE_INDEX, by_node)
-        self._idle_since: dict[str, float] = {}
+        self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
+        self._unneeded_since: dict[str, float] = {}
         self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
         self._subscriptions = Subscriptions()
 
@@ -93,23 +72,37 @@ class NodeAutoscaler:
 
     def _pod_changed(self, key: str) -> None:
         pod = self._pods.get(key)
-        if pod is None or is_unschedulable(pod):
+        if pod is None or node_fit.waits_for_node(pod):
             self._reconciler.enqueue(self.name)
 
     async def _reconcile(self, _: str) -> Result:
         instances = await self._provider.instances()
-        nodes = {name: node for name in instances if (node := self._nodes.get(name))}
-        ready = [one for one in nodes.values() if conditions.status_of(one, "Ready") == "True"]
-        waiting = [pod for pod in self._pods.by_index(NODE_INDEX, "") if is_unschedulable(pod)]
-        on_their_way = instances.keys() - {meta.name(node) for node in ready}
-        helped = [pod for pod in waiting if ready and would_fit(pod, ready[0])]
-        if helped and not on_their_way and len(instances) < self._config.max_nodes:
+        added = [name for name, autoscaled in instances.items() if autoscaled]
+        waiting = list(filter(node_fit.waits_for_node, self._pods.by_index(NODE_INDEX, "")))
+        if not waiting and not added:
+            return DONE
+        hosts = {
+            name: _host(node, self._pods.by_index(NODE_INDEX, name))
+            for name in instances
+            if (node := self._nodes.get(name))
+        }
+        ready = [host for host in hosts.values() if taints.ready_status(host.node) == "True"]
+        twin = ready[0].twin() if ready else None
+        helped = [pod for pod in waiting if twin and node_fit.needs_node(pod, ready, twin)]
+        room_is_coming = any(
+            name not in hosts or _in_transition(hosts[name].node) for name in added
+        )
+        if helped and not room_is_coming and len(instances) < self._config.max_nodes:
             await self._scale_up(helped, len(instances))
-            return RequeueAfter(PERIOD)
-        added = [name for name, autoscaled in instances.items() if autoscaled and name in nodes]
-        if not waiting:
-            await self._scale_down(added)
-        return RequeueAfter(PERIOD) if waiting or added or on_their_way else DONE
+        removable = [hosts[name] for name in added if name in hosts]
+        unneeded = [] if helped else [one for one in removable if self._is_unneeded(one, ready)]
+        await self._scale_down(removable, unneeded)
+        return RequeueAfter(PERIOD)
+
+    def _is_unneeded(self, host: Host, ready: Sequence[Host]) -> bool:
+        if not node_fit.is_unneeded(host, [other for other in ready if other is not host]):
+            return False
+        return not any(node_fit.holds_volume(host.node, one) for one in self._volumes.objects())
 
     async def _scale_up(self, pods: Sequence[Object], size: int) -> None:
         for pod in pods:
@@ -117,29 +110,60 @@ class NodeAutoscaler:
             self._context.recorder.event(pod, NORMAL, "TriggeredScaleUp", text)
         await self._provider.create_instance()
 
-    async def _scale_down(self, added: Sequence[str]) -> None:
-        now = asyncio.get_running_loop().time()
-        for name in added:
-            if not is_idle(self._pods.by_index(NODE_INDEX, name)):
-                self._idle_since.pop(name, None)
-                continue
-            since = self._idle_since.setdefault(name, now)
-            if now - since >= self._config.scale_down_unneeded_time:
-                await self._remove(name)
-                return
+    async def _scale_down(self, removable: Sequence[Host], unneeded: Sequence[Host]) -> None:
+        now, delay = asyncio.get_running_loop().time(), self._config.scale_down_unneeded_time
+        nodes = {meta.name(host.node): host.node for host in unneeded}
+        self._unneeded_since = {name: self._unneeded_since.get(name, now) for name in nodes}
+        due = [nodes[name] for name, since in self._unneeded_since.items() if since + delay <= now]
+        draining = next((host for host in removable if _has_taint(host.node, DRAINING)), None)
+        if draining is not None and meta.name(draining.node) in nodes:
+            await self._drain(draining)
+        elif draining is not None:
+            await self._mark(draining.node, draining=False)
+        elif due:
+            await self._mark(due[0], draining=True)
+            text = "marked the node as toBeDeleted/unschedulable"
+            self._context.recorder.event(due[0], NORMAL, "ScaleDown", text)
 
-    async def _remove(self, name: str) -> None:
-        """Cordon first: a pod that came meanwhile keeps the node."""
-        client = self._context.client
-        try:
-            await client.patch(kinds.NODE, name, {"spec": {"unschedulable": True}})
-            pods = (await client.list(kinds.POD, field_selector=f"spec.nodeName={name}")).items
-            if not is_idle(pods):
-                await client.patch(kinds.NODE, name, {"spec": {"unschedulable": None}})
-                self._idle_since.pop(name, None)
-                return
+    async def _mark(self, node: Object, *, draining: bool) -> None:
+        kept = [taint for taint in node["spec"].get("taints") or () if taint["key"] != DRAINING]
+        own = [{"key": DRAINING, "effect": NO_SCHEDULE}] if draining else []
+        spec = {**node["spec"], "taints": kept + own}
+        await self._context.client.update(kinds.NODE, {**node, "spec": spec})
+
+    async def _drain(self, host: Host) -> None:
+        """Evict what disruption budgets allow; delete the node when nothing is left on it."""
+        client, name = self._context.client, meta.name(host.node)
+        for pod in filter(pod_state.is_active, host.workload):
+            eviction = {
+                "apiVersion": "policy/v1",
+                "kind": "Eviction",
+                "metadata": {"name": meta.name(pod)},
+                "deleteOptions": {"preconditions": {"uid": meta.uid(pod)}},
+            }
+            with suppress(NotFound, TooManyRequests):
+                await client.create_subresource(
+                    kinds.POD, meta.name(pod), "eviction", eviction, meta.namespace(pod)
+                )
+                text = "deleting pod for node scale down"
+                self._context.recorder.event(pod, NORMAL, "ScaleDown", text)
+        # The cache may not show a pod that was bound before the taint.
+        live = await client.list(kinds.POD, field_selector=f"spec.nodeName={name}")
+        if not _host(host.node, live.items).workload:
             await self._provider.delete_instance(name)
-            await client.delete(kinds.NODE, name)
-        except NotFound:
-            return
-        self._idle_since.pop(name, None)
+            with suppress(NotFound):
+                await client.delete(kinds.NODE, name)
+
+
+def _host(node: Object, pods: Iterable[Object]) -> Host:
+    return Host(node, tuple(pod for pod in pods if not pod_state.is_finished(pod)))
+
+
+def _in_transition(node: Object) -> bool:
+    """Whether it is starting, or being drained, which is undone for pods that need it."""
+    starting = taints.ready_status(node) == "False" or _has_taint(node, taints.NOT_READY)
+    return starting or _has_taint(node, DRAINING)
+
+
+def _has_taint(node: Object, key: str) -> bool:
+    return any(taint["key"] == key for taint in taints_of(node, NO_SCHEDULE))

@@ -7,11 +7,14 @@ from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 Network = IPv4Network | IPv6Network
+
+RETRY = 30.0
+"""Seconds until a node without a network is tried again: another may have been deleted."""
 
 
 class Range:
@@ -87,7 +90,7 @@ class NodeIpamController:
         if part is None:
             text = f"Node {key} has no pod network: all {self._range.count} are taken"
             self._context.recorder.event(node, WARNING, "CIDRNotAvailable", text)
-            return DONE
+            return RequeueAfter(RETRY)
         self._given[key] = part
         await self._assign(node, part)
         return DONE

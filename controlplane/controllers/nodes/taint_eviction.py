@@ -8,7 +8,7 @@ run. Source: the Kubernetes document "Taints and Tolerations: taint based evicti
 
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import pod_state
+from podling.controlplane.controllers import pod_disruption, pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
@@ -17,9 +17,10 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects import meta, timestamps
-from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
+
+EVICTED = ("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint")
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,14 +106,5 @@ class TaintEvictionController:
             return RequeueAfter(eviction.after)
         text = f"Marking for deletion Pod {key}"
         self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
-        try:
-            await self._context.client.delete(
-                kinds.POD,
-                meta.name(pod),
-                meta.namespace(pod),
-                grace_period_seconds=0 if eviction.force else None,
-                uid=meta.uid(pod),
-            )
-        except (NotFound, Conflict):
-            return DONE
+        await pod_disruption.disrupt(self._context, pod, *EVICTED, force=eviction.force)
         return DONE

@@ -1,12 +1,11 @@
 """EndpointSlice: which addresses are behind a Service, and in what state."""
 
-import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.expectations import Expectations
+from podling.controlplane.controllers.expected_writes import ExpectedWrites
 from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.services import endpoints
@@ -15,7 +14,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects import generated_names, meta
-from podling.kube.objects.errors import Invalid, NotFound
+from podling.kube.objects.errors import Invalid
 from podling.kube.objects.meta import Object
 
 SERVICE_INDEX = "controllers/service"
@@ -174,7 +173,7 @@ class EndpointSliceController:
         self._services.add_index(NAMESPACE_INDEX, by_namespace)
         self._pods.add_index(NAMESPACE_INDEX, by_namespace)
         self._slices.add_index(SERVICE_INDEX, by_service)
-        self._expectations = Expectations()
+        self._writes = ExpectedWrites(context, kinds.ENDPOINT_SLICE)
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers
         )
@@ -182,7 +181,7 @@ class EndpointSliceController:
 
     async def start(self) -> None:
         enqueue = self._reconciler.enqueue
-        await self._subscriptions.add(self._slices, self._observe)
+        await self._subscriptions.add(self._slices, self._writes.observe)
         await self._subscriptions.relate(self._slices, by_service, enqueue)
         await self._subscriptions.relate(self._pods, self._selecting, enqueue)
         await self._subscriptions.add(self._services, enqueue)
@@ -191,9 +190,6 @@ class EndpointSliceController:
     async def stop(self) -> None:
         self._subscriptions.end()
         await self._reconciler.stop()
-
-    def _observe(self, key: str) -> None:
-        self._expectations.observe(key, self._slices.get(key))
 
     def _selecting(self, pod: Object) -> list[str]:
         """The Services that select a pod."""
@@ -219,9 +215,9 @@ class EndpointSliceController:
         service = self._services.get(key)
         if service is None:
             # Its slices go with it: the garbage collector follows their owner references.
-            self._expectations.forget(key)
+            self._writes.forget(key)
             return DONE
-        if wait := self._expectations.pending(key, asyncio.get_running_loop().time()):
+        if wait := self._writes.behind(key):
             return RequeueAfter(wait)
         pods = self._selected(service) if endpoints.is_managed(service) else []
         slices = [
@@ -248,25 +244,8 @@ class EndpointSliceController:
 
     async def _carry_out(self, key: str, plan: SlicePlan) -> None:
         for made in plan.create:
-            slice_key = meta.key(made)
-            self._expectations.expect_create(key, slice_key, asyncio.get_running_loop().time())
-            try:
-                await self._client.create(kinds.ENDPOINT_SLICE, made)
-            except BaseException:
-                self._expectations.give_up(slice_key)
-                raise
+            await self._writes.create(key, made)
         for changed in plan.update:
             await self._client.update(kinds.ENDPOINT_SLICE, changed)
         for obsolete in plan.delete:
-            await self._delete(obsolete)
-
-    async def _delete(self, slice_: Object) -> None:
-        try:
-            await self._client.delete(
-                kinds.ENDPOINT_SLICE,
-                meta.name(slice_),
-                meta.namespace(slice_),
-                uid=meta.uid(slice_),
-            )
-        except NotFound:
-            return
+            await self._writes.delete(key, obsolete)

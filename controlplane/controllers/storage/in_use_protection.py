@@ -11,11 +11,14 @@ from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Relate, Subscriptions
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
+
+RECHECK = 5.0
+"""Seconds: a user that the cache does not show may be gone before it ever does."""
 
 
 def claims_of_pod(pod: Object) -> list[str]:
@@ -105,8 +108,19 @@ class InUseProtectionController:
         used = any(informer.keys_by_index(self._index, key) for informer, _ in self._users)
         if obj is None or not self._waits(obj) or used:
             return DONE
+        if await self._has_uncached_user(obj):
+            return RequeueAfter(RECHECK)
         rest = [each for each in meta.finalizers(obj) if each != self._finalizer]
         metadata = {**meta.metadata(obj), "finalizers": rest}
         with contextlib.suppress(NotFound, Conflict):  # another state is on its way here
             await self._client.update(self._kind, {**obj, "metadata": metadata})
         return DONE
+
+    async def _has_uncached_user(self, obj: Object) -> bool:
+        """Read from the server, since the loss of a volume cannot be undone."""
+        for informer, relate in self._users:
+            if informer.kind != self._kind:
+                users = await self._client.list(informer.kind, meta.namespace(obj))
+                if any(meta.key(obj) in relate(user) for user in users.items):
+                    return True
+        return False

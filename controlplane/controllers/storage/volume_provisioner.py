@@ -156,12 +156,17 @@ class VolumeDeleter(Controller):
 
     async def reconcile(self, key: str) -> Result:
         volume = self.owners.get(key)
-        if volume is None or FINALIZER not in meta.finalizers(volume):
+        if volume is None:
             return DONE
         csi = volume["spec"].get("csi") or {}
         if csi.get("driver") not in own_volumes.DRIVERS:
             return DONE
-        if volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete":
+        deletes = volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete"
+        if FINALIZER not in meta.finalizers(volume):
+            provisioned = volumes.PROVISIONED_BY in meta.annotations(volume)
+            if deletes and provisioned and not meta.is_deleting(volume):  # its policy was changed
+                await self._set_finalizers(volume, [*meta.finalizers(volume), FINALIZER])
+        elif not deletes:
             await self._let_go(volume)  # an administrator wants to keep what is in it
         elif (volume.get("status") or {}).get("phase") != "Released":
             return DONE
@@ -180,5 +185,8 @@ class VolumeDeleter(Controller):
 
     async def _let_go(self, volume: Object) -> None:
         rest = [each for each in meta.finalizers(volume) if each != FINALIZER]
-        metadata = {**meta.metadata(volume), "finalizers": rest}
+        await self._set_finalizers(volume, rest)
+
+    async def _set_finalizers(self, volume: Object, finalizers: list[str]) -> None:
+        metadata = {**meta.metadata(volume), "finalizers": finalizers}
         await self.context.client.update(self.kind, {**volume, "metadata": metadata})

@@ -9,7 +9,9 @@ from collections.abc import Iterable, Iterator
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
-IGNORED = frozenset({"managedFields", "generation", "observedGeneration", "allocatable"})
+IGNORED = frozenset(
+    {"managedFields", "generation", "observedGeneration", "allocatable", "lastScaleTime"}
+)
 """Fields that are not compared, with all that is below them."""
 COMPARED_TEXTS = frozenset({
     "completedIndexes", "currentRevision", "deployment.kubernetes.io/revision", "effect",

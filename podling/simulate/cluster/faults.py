@@ -115,4 +115,5 @@ class FaultyLink(ApiLink):
 def _controller() -> str:
     """The owner of the running task, which is named like `job/worker-0`."""
     task = asyncio.current_task()
-    return task.get_name().partition("/")[0] if task else ""
+    owner, named, _ = (task.get_name() if task else "").partition("/")
+    return owner if named else "unnamed"

@@ -47,8 +47,7 @@ class _StaleLeader(StandbyInformers):
     """Begins to lead with its caches as they are."""
 
     async def lead(self) -> None:
-        if not self._started:
-            await super().lead()
+        await self._start_once()
 
 
 BUGS: Mapping[str, ReplicaClasses] = {

@@ -16,7 +16,8 @@ from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
-from podling.controlplane.scheduler.scheduler import Scheduler, SchedulerConfig
+from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
+from podling.controlplane.scheduler.scheduler import Scheduler
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory

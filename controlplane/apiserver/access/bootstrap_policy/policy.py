@@ -21,6 +21,7 @@ from podling.controlplane.apiserver.access.bootstrap_policy.namespace_roles impo
     ROLE_BINDINGS,
     ROLES,
 )
+from podling.controlplane.apiserver.access.bootstrap_policy.rules import CORE, allow
 from podling.controlplane.apiserver.access.policy_rules import PolicyRule
 from podling.controlplane.apiserver.access.rbac import GROUP
 from podling.controlplane.apiserver.access.reconciliation import AUTOUPDATE
@@ -106,7 +107,7 @@ def _object(kind: str, name: str, namespace: str = "", **fields: object) -> Obje
 
 
 def _rules_of_all_controllers() -> list[Object]:
-    rules: list[Object] = []
+    rules = [allow("create", CORE, "pods/eviction")]  # for the node autoscaler
     for role in CONTROLLER_ROLES.values():
         rules += [rule for rule in role if rule not in rules]
     return rules

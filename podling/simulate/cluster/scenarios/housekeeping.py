@@ -1,11 +1,13 @@
 """Scenarios of garbage collection, namespaces with quotas, and credentials."""
 
+import asyncio
 import base64
 
 from podling.kube import kinds
 from podling.kube.kinds import CONFIG_MAP, POD, REPLICA_SET, REPLICATION_CONTROLLER, Kind
 from podling.kube.objects import meta
 from podling.simulate.cluster import credentials
+from podling.simulate.cluster.faults import LAG
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from podling.simulate.cluster.world import FINISHED_PODS_KEPT
@@ -35,6 +37,9 @@ async def garbage(user: User) -> None:
         await user.delete(REPLICATION_CONTROLLER, "web", "Orphan")
         await user.create(REPLICA_SET, "web", specs.workload("web", replicas=2))
         await user.until_status(REPLICA_SET, "web", readyReplicas=2)
+    await asyncio.sleep(
+        LAG
+    )  # as upstream, the collector waits only for dependents that it has seen
     with user.always(
         "the owner outlives its pods", lambda: user.state.of(REPLICA_SET) or not user.ready("web")
     ):

@@ -31,7 +31,6 @@ def cron_job(schedule: str, last: str = "2026-12-17T11:59:00Z", **spec: Any) -> 
         (cron_job("*/5 * * * *", "2026-12-17T11:30:00Z"), "12:00", 270),
         (cron_job("0 13 * * *", timeZone="Europe/Berlin"), "12:00", 24 * 3600 - 30),
         (cron_job("@every 40s"), "12:00", 30),
-        (cron_job("0 0 30 2 *"), None, None),
     ],
 )
 def test_what_is_due_and_what_comes_next(

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.controllers.nodes import node_autoscaler
 from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
+from podling.controlplane.controllers.nodes.node_fit import Host, is_unneeded
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
@@ -38,7 +38,28 @@ def wanting(cpu: str, **spec: Any) -> Object:
 )
 def test_another_node_helps_only_pods_that_fit_an_empty_one(wanted: Object, fits: bool) -> None:
     like = sized("node-1", disk="ssd", **{"kubernetes.io/hostname": "node-1"})
-    assert node_autoscaler.would_fit(wanted, like) is fits
+    assert Host(like, ()).twin().takes(wanted) is fits
+
+
+@pytest.mark.parametrize(
+    ("controller", "there", "elsewhere", "unneeded"),
+    [
+        ("ReplicaSet", wanting("500m"), "1", True),
+        ("ReplicaSet", wanting("500m"), "1600m", False),
+        ("ReplicaSet", wanting("1"), "0", False),
+        ("ReplicaSet", wanting("500m", volumes=[{"name": "v", "emptyDir": {}}]), "1", False),
+        ("ReplicaSet", wanting("500m", nodeSelector={"disk": "ssd"}), "1", False),
+        ("DaemonSet", wanting("2"), "2", True),
+        ("Job", wanting("500m"), "1", False),
+        ("", wanting("500m"), "1", False),
+    ],
+)
+def test_a_node_is_unneeded_if_its_pods_can_move_without_loss(
+    controller: str, there: Object, elsewhere: str, unneeded: bool
+) -> None:
+    there["metadata"]["ownerReferences"] = [{"kind": controller, "controller": bool(controller)}]
+    other = Host(sized("node-1"), (wanting(elsewhere),))
+    assert is_unneeded(Host(sized("node-2", disk="ssd"), (there,)), [other]) is unneeded
 
 
 class Rack:
@@ -71,10 +92,15 @@ async def register(world: World, name: str) -> None:
 
 async def test_a_node_comes_for_a_pod_and_goes_when_that_has_ended() -> None:
     rack = Rack()
-    config = replace(CONFIG, node_autoscaler=NodeAutoscalerConfig(2, scale_down_unneeded_time=0.01))
+    config = replace(
+        CONFIG,
+        node_monitor_grace_period=600,
+        node_autoscaler=NodeAutoscalerConfig(2, scale_down_unneeded_time=0.01),
+    )
     async with running(config, rack) as world:
         rack.world = world
         await register(world, "node-1")
+        await world.make(kinds.POD, wanting("2", nodeName="node-1"), name="full")
         made = await world.make(kinds.POD, wanting("1"))
         refused = conditions.set_condition((), "PodScheduled", "False", "Unschedulable")
         await world.client.update(kinds.POD, {**made, "status": {"conditions": refused}}, "status")
@@ -89,6 +115,8 @@ async def test_a_node_comes_for_a_pod_and_goes_when_that_has_ended() -> None:
 
 async def test_a_node_whose_instance_is_gone_is_deleted() -> None:
     async with running(provider=Rack()) as world:
-        lost = node("node-9", ready="False")
+        await world.make(kinds.NODE, node("by-hand", ready="False"))
+        lost = node("node-9", ready="False") | {"spec": {"providerID": "rack://node-9"}}
         await world.make(kinds.NODE, lost)
         await world.until("node-9 is gone", lambda: world.gone(kinds.NODE, "node-9"))
+        assert not await world.gone(kinds.NODE, "by-hand")

@@ -1,0 +1,100 @@
+"""Creates and deletes that happen once, even if the cache lags or a response is lost.
+
+A write whose outcome is unknown is repeated as it was, for the same name or uid. While the outcome
+stays unknown it is expected to have happened, so that nothing else is written in its place.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from http import HTTPStatus
+
+from podling.controlplane.controllers.batches import FAILURES, Failure
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.expectations import Expectations
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta
+from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
+from podling.kube.objects.meta import Object
+
+RETRIES = 4
+
+
+class ExpectedWrites:
+    """Of one controller, to objects of one kind. `observe` must be subscribed to their informer.
+
+    `owner` is always the key that the controller reconciles.
+    """
+
+    def __init__(self, context: ControllerContext, kind: Kind) -> None:
+        self._context = context
+        self._kind = kind
+        self._informer = context.informers.informer(kind)
+        self._expectations = Expectations()
+
+    def observe(self, key: str) -> None:
+        if self._expectations.expects(key):
+            self._expectations.observe(key, self._informer.get(key))
+
+    def behind(self, owner: str) -> float:
+        """0 if the informer shows all that was written for `owner`; call it before reading that.
+
+        Otherwise the seconds after which to reconcile again, unless an object changes sooner.
+        """
+        return self._expectations.pending(owner, _now())
+
+    def forget(self, owner: str) -> None:
+        """The owner is gone."""
+        self._expectations.forget(owner)
+
+    async def create(self, owner: str, obj: Object) -> None:
+        """`obj` has its name already. Raises ApiError or TransportError."""
+        self._expectations.expect_create(owner, meta.key(obj), _now())
+        await self._write(meta.key(obj), lambda: self._context.client.create(self._kind, obj))
+
+    async def delete(self, owner: str, obj: Object) -> None:
+        """Raises ApiError or TransportError, but not NotFound."""
+
+        async def delete() -> None:
+            with suppress(NotFound):
+                await self._context.client.delete(
+                    self._kind, meta.name(obj), meta.namespace(obj), uid=meta.uid(obj)
+                )
+
+        self._expectations.expect_delete(owner, meta.key(obj), _now())
+        self.observe(meta.key(obj))  # it may have gone since it was read
+        await self._write(meta.key(obj), delete)
+
+    async def _write(self, key: str, request: Callable[[], Awaitable[object]]) -> None:
+        try:
+            await request()
+        except FAILURES as error:
+            if _is_refusal(error):
+                self._expectations.give_up(key)
+                raise
+            await self._repeat(key, request, error)
+
+    async def _repeat(
+        self, key: str, request: Callable[[], Awaitable[object]], failure: Failure
+    ) -> None:
+        """A refusal proves nothing now: the first attempt may be what used up a quota."""
+        backoff = self._context.backoff()
+        for _ in range(RETRIES):
+            await asyncio.sleep(backoff.next())
+            try:
+                with suppress(AlreadyExists):
+                    if self._expectations.expects(key):
+                        await request()
+                return
+            except FAILURES as error:
+                failure = error
+        raise failure
+
+
+def _is_refusal(error: Failure) -> bool:
+    """Whether the write is known not to have happened."""
+    return isinstance(error, ApiError) and error.code != HTTPStatus.GATEWAY_TIMEOUT
+
+
+def _now() -> float:
+    return asyncio.get_running_loop().time()

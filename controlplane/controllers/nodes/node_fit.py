@@ -1,0 +1,135 @@
+"""Whether another node would help a pod, and whether a node can be spared. Pure.
+
+These are cautious estimates of what the scheduler will decide: where a pod depends on other pods,
+only an empty node is assumed to take it, and it is never moved.
+Source: the FAQ of the Kubernetes cluster autoscaler.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+
+from podling.controlplane.controllers import pod_state
+from podling.kube.objects import conditions, meta, node_selection, pod_resources, resource_lists
+from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE
+from podling.kube.objects.quantity import ZERO
+from podling.kube.objects.resource_lists import ResourceList
+
+HOST_NAME = "kubernetes.io/hostname"
+SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+UTILIZATION_THRESHOLD = 0.5
+"""A node stays while this share of its processors or memory is requested."""
+_LOCAL_VOLUMES = frozenset({"emptyDir", "hostPath"})
+_ONE_POD = resource_lists.parse({"pods": "1"})
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """A node, and its pods that have not finished."""
+
+    node: Object
+    pods: tuple[Object, ...]
+
+    @property
+    def workload(self) -> list[Object]:
+        """The pods that do not come and go with the node."""
+        return [pod for pod in self.pods if _controller_kind(pod) not in ("DaemonSet", "Node")]
+
+    @property
+    def allocatable(self) -> ResourceList:
+        return resource_lists.parse((self.node.get("status") or {}).get("allocatable"))
+
+    def twin(self) -> "Host":
+        """What a new node like this one will be: with its daemons, without its taints."""
+        labels = {key: text for key, text in meta.labels(self.node).items() if key != HOST_NAME}
+        node = {"metadata": {"labels": labels}, "status": self.node.get("status")}
+        workload = self.workload
+        return Host(node, tuple(pod for pod in self.pods if pod not in workload))
+
+    def takes(self, pod: Object) -> bool:
+        spec, node, room = pod["spec"], self.node, self.allocatable
+        tolerations = node_selection.tolerations(spec)
+        taints = node_selection.taints_of(node, NO_SCHEDULE, NO_EXECUTE)
+        needed = _requested((pod, *self.pods))
+        return (
+            node_selection.node_selection(spec).matches(meta.name(node), meta.labels(node))
+            and all(node_selection.tolerates(tolerations, taint) for taint in taints)
+            and all(amount <= room.get(name, ZERO) for name, amount in needed.items())
+            and not (self.workload and _depends_on_pods(pod))
+            and not any(_requires(other, "podAntiAffinity") for other in self.pods)
+        )
+
+
+def waits_for_node(pod: Object) -> bool:
+    """Whether the scheduler found no node for it, and neither volumes nor victims are the cause."""
+    condition = conditions.of(pod, "PodScheduled") or {}
+    return (
+        (condition.get("status"), condition.get("reason")) == ("False", "Unschedulable")
+        and "volume" not in condition.get("message", "").lower()
+        and not pod["status"].get("nominatedNodeName")
+        and pod_state.is_active(pod)
+    )
+
+
+def needs_node(pod: Object, hosts: Sequence[Host], twin: Host) -> bool:
+    """Whether `twin` would take the pod, while none of `hosts` has got room for it meanwhile."""
+    return twin.takes(pod) and not any(host.takes(pod) for host in hosts)
+
+
+def is_unneeded(host: Host, others: Sequence[Host]) -> bool:
+    """Whether the node is little used, and all its pods may be evicted and fit on `others`."""
+    pods, targets = list(filter(pod_state.is_active, host.workload)), list(others)
+    used, room = _requested(pods), host.allocatable
+    for name in used.keys() & room.keys() & {"cpu", "memory"}:
+        if float(used[name]) >= UTILIZATION_THRESHOLD * float(room[name]):
+            return False
+    for pod in pods:
+        index = next((index for index, one in enumerate(targets) if one.takes(pod)), None)
+        if index is None or not _is_movable(pod):
+            return False
+        targets[index] = replace(targets[index], pods=(*targets[index].pods, pod))
+    return True
+
+
+def holds_volume(node: Object, volume: Object) -> bool:
+    """Whether the PersistentVolume is tied to this node by name, and would be lost with it."""
+    required = (volume["spec"].get("nodeAffinity") or {}).get("required") or {}
+    terms = map(node_selection.node_term, required.get("nodeSelectorTerms") or ())
+    name = meta.name(node)
+    return any(term.matches(name, {HOST_NAME: name}) for term in terms)
+
+
+def _is_movable(pod: Object) -> bool:
+    """It is replaced when it is evicted, and loses neither data nor work."""
+    if (marked := meta.annotations(pod).get(SAFE_TO_EVICT)) is not None:
+        return marked == "true"
+    local = any(_LOCAL_VOLUMES & volume.keys() for volume in pod["spec"].get("volumes") or ())
+    return _controller_kind(pod) not in ("", "Job") and not local and not _depends_on_pods(pod)
+
+
+def _depends_on_pods(pod: Object) -> bool:
+    ports = (port for one in pod["spec"]["containers"] for port in one.get("ports") or ())
+    spreads = pod["spec"].get("topologySpreadConstraints") or ()
+    return (
+        any(port.get("hostPort") for port in ports)
+        or any(one.get("whenUnsatisfiable") == "DoNotSchedule" for one in spreads)
+        or _requires(pod, "podAffinity")
+        or _requires(pod, "podAntiAffinity")
+    )
+
+
+def _requires(pod: Object, affinity: str) -> bool:
+    terms = (pod["spec"].get("affinity") or {}).get(affinity) or {}
+    return bool(terms.get("requiredDuringSchedulingIgnoredDuringExecution"))
+
+
+def _requested(pods: Iterable[Object]) -> ResourceList:
+    each = (
+        {**pod_resources.of_pod(pod["spec"], pod_resources.REQUESTS), **_ONE_POD} for pod in pods
+    )
+    return reduce(resource_lists.add, each, {})
+
+
+def _controller_kind(pod: Object) -> str:
+    return str((meta.controller_of(pod) or {}).get("kind", ""))
