@@ -114,7 +114,7 @@ def check_cases(machine: Machine, *has: str) -> None:
     for name, pod in zip(cases, json.loads(machine(f"{get} -o json"))["items"], strict=True):
         (status,), case = pod["status"]["containerStatuses"], cases[name]
         status |= status["state"]["terminated"]
-        assert case.get("status", {}).items() <= status.items(), name
+        assert status | case.get("status", {}) == status, name
         assert case.get("says", "") in status.get("message", ""), name
         if "prints" in case:
             assert machine(f"podling kubectl logs {name} -c c").strip() == case["prints"], status

@@ -437,6 +437,14 @@ def test_log_over_websocket(kube: Client, namespace: str) -> None:
                 "[sig-node] PreStop should call prestop when killing a pod [Conformance]", needs="N"
             ),
         ),
+        pytest.param(
+            "preStop",
+            "httpGet",
+            marks=pytest.mark.upstream(
+                "[sig-node] Container Lifecycle Hook when create a pod with lifecycle hook should execute prestop http hook properly [Conformance] [NodeConformance]",
+                needs="N",
+            ),
+        ),
     ],
 )
 def test_hooks(kube: Client, namespace: str, hook: str, how: str) -> None:
