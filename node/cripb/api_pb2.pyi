@@ -2516,7 +2516,7 @@ class ContainerStatus(google.protobuf.message.Message):
     finished_at: builtins.int
     """0 until it ends."""
     exit_code: builtins.int
-    """128 + n for signal n; 127 where the command was not found, 126 where it could not be run."""
+    """128 + n for signal n; 128 where the command could not be run."""
     image_ref: builtins.str
     reason: builtins.str
     """`Completed`, `Error`, `OOMKilled`, `StartError` (it never ran); empty while it runs."""

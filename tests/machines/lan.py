@@ -105,7 +105,7 @@ class Machine(Host):
             self._lan.switch.root(f"ip link delete {self.name}")
         super().power_off()
 
-    def run(self, line: str) -> "subprocess.CompletedProcess[str]":
+    def run(self, line: str, seconds: float = SECONDS) -> "subprocess.CompletedProcess[str]":
         user = [f"--setuid={self._lan.user}", f"--setgid={self._lan.user}"]
         return subprocess.run(
             [*self.enter(), *user, "sh", "-c", f"cd; {line}"],
@@ -113,12 +113,12 @@ class Machine(Host):
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=SECONDS,
+            timeout=seconds,
             check=False,
         )
 
-    def __call__(self, line: str) -> str:
-        done = self.run(line)
+    def __call__(self, line: str, seconds: float = SECONDS) -> str:
+        done = self.run(line, seconds)
         assert done.returncode == 0, f"{self.name}$ {line}\n{done.stdout}"
         return done.stdout
 

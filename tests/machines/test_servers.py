@@ -37,7 +37,8 @@ NEEDED = {
     ],
 }  # fmt: skip
 """What an image takes from Debian's packages, beside its main program."""
-WAIT = "podling kubectl wait pods --all --for condition=Ready"
+STATE = """podling kubectl get pods; podling kubectl events --types=Warning | tail
+podling kubectl logs --prefix --ignore-errors -l app --tail 4"""
 TOOLS = "sh bash chmod chown find grep id locale mkdir mktemp rm sed setpriv"
 
 
@@ -70,6 +71,8 @@ def test_each_replica_and_each_service_answers(
         "mount -B /run/passwd /etc/passwd"
     )
     machine("podling up --replicas 1 --nodes 1")
+    kind = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass"}
+    machine.apply({**kind, "metadata": {"name": level}, "handler": level})
     for name in CLIENTS:
         *others, workload = yaml.safe_load_all((MANIFESTS / f"{name}.yaml").read_bytes())
         spec = workload["spec"]["template"]["spec"]
@@ -80,27 +83,21 @@ def test_each_replica_and_each_service_answers(
             machine(f"podling image load {name} && rm -r {name}")
         machine.apply(*others, workload)
     machine("podling kubectl run client --image=busybox -- sleep 1000")
-    eventually(
-        lambda: machine.run(f"timeout 20 {WAIT}").stdout.count("condition met") == 19,
-        150,
-        lambda: (
-            machine.run(
-                "podling kubectl get pods; "
-                "podling kubectl logs --prefix --ignore-errors -l app --tail 4; "
-                "podling kubectl events --types=Warning"
-            ).stdout
-        ),
-    )
+    eventually(lambda: all_ready(machine), 150, lambda: machine.run(STATE).stdout)
     for name in CLIENTS:
         check_answers(machine, name)
-    restarts = machine("podling kubectl get pods -o jsonpath={..restartCount}")
-    assert set(restarts.split()) == {"0"}
-    assert (
-        "this node stands in" in (events := machine("podling kubectl events"))
-        or "ImageNotPulled" in events
-    ) != own_roots
+    events = machine("podling kubectl events")
+    assert ("stands in" in events or "ImageNotPulled" in events) != own_roots
     machine("podling down --purge")
     assert not machine.layout.root.exists()
+
+
+def all_ready(machine: Machine) -> bool:
+    """None may have needed a restart for it."""
+    machine.run("timeout 10 podling kubectl wait pods --all --for condition=Ready")
+    rows = [line.split() for line in machine("podling kubectl get pods --no-headers").splitlines()]
+    assert {row[3] for row in rows} == {"0"}, machine.run(STATE).stdout
+    return [row[1] for row in rows] == ["1/1"] * (3 * len(CLIENTS) + 1)
 
 
 def check_answers(machine: Machine, name: str) -> None:

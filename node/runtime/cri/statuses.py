@@ -6,7 +6,7 @@ nothing, though started      CONTAINER_EXITED     ContainerStatusUnknown, exit c
 runs                         CONTAINER_RUNNING
 ran when its shim died       CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
 failed after an OOM kill     CONTAINER_EXITED     OOMKilled
-never ran, ended             CONTAINER_EXITED     StartError
+never ran, ended             CONTAINER_EXITED     StartError, exit code 128 as with containerd
 ended with 0                 CONTAINER_EXITED     Completed
 ended otherwise              CONTAINER_EXITED     Error
 """
@@ -82,7 +82,7 @@ def _add_process(status: cri.ContainerStatus, process: ProcessRecord) -> None:
     if process.reason:
         status.reason = process.reason
     elif not process.ran and process.signal == 0:
-        status.reason = "StartError"
+        status.reason, status.exit_code = "StartError", 128
     else:
         status.reason = "Completed" if process.exit_code == 0 else "Error"
 

@@ -97,7 +97,7 @@ async def test_a_command_that_cannot_run_fails_the_start_and_says_so_later_too(n
     text = 'exec: "no-such-program": executable file not found in \\$PATH'
     await refused(node.start_container(container), grpc.StatusCode.UNKNOWN, text)
     ended = await node.ended(container)
-    assert (ended.exit_code, ended.reason) == (127, "StartError")
+    assert (ended.exit_code, ended.reason) == (128, "StartError")
     assert re.fullmatch(text, ended.message)
     assert ("STARTED", container) not in node.seen()
     await refused(
