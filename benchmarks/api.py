@@ -25,8 +25,7 @@ import orjson
 import peer
 import uvloop
 from http_load import Endpoint, Request
-from measuring import fresh_cluster
-from rest import cpu_seconds
+from measuring import cpu_seconds, fresh_cluster
 
 from podling.launcher.layout import ADMIN
 from podling.launcher.tls import client_context

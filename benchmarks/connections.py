@@ -19,8 +19,7 @@ import time
 from dataclasses import dataclass
 
 import uvloop
-from measuring import Goal, fresh_cluster, report
-from rest import cpu_seconds, memory
+from measuring import Goal, cpu_seconds, fresh_cluster, memory, report
 
 from podling.launcher.layout import ADMIN
 from podling.launcher.tls import client_context

@@ -10,7 +10,6 @@ etcd, if it is installed, stand idle beside the cluster: on a busy machine only 
 
 import argparse
 import contextlib
-import os
 import shutil
 import statistics
 import tempfile
@@ -19,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from measuring import Goal, fresh_cluster, report
+from measuring import Goal, cpu_seconds, fresh_cluster, memory, report
 
 from benchmarks.store_beside_etcd import Members
 from podling.launcher.forking import fork_client
@@ -28,7 +27,6 @@ from podling.testing.cluster import TestCluster
 MEMORY = Goal(350, "MB")
 CPU = Goal(8, "% of a core")
 RATIO = Goal(2, "x")
-TICKS = os.sysconf("SC_CLK_TCK")
 
 
 @dataclass(frozen=True)
@@ -49,24 +47,6 @@ class Usage:
             self.user + other.user,
             self.system + other.system,
         )
-
-
-def memory(pid: int) -> tuple[float, float]:
-    """Proportional and private megabytes."""
-    pss = private = 0
-    for line in Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()[1:]:
-        name, value, *_ = line.split()
-        if name == "Pss:":
-            pss = int(value)
-        elif name in ("Private_Clean:", "Private_Dirty:"):
-            private += int(value)
-    return pss * 1024 / 1e6, private * 1024 / 1e6
-
-
-def cpu_seconds(pid: int) -> tuple[float, float]:
-    """User and system time so far."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return int(fields[11]) / TICKS, int(fields[12]) / TICKS
 
 
 def measure(cluster: TestCluster, seconds: float) -> dict[str, Usage]:
