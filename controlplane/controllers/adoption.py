@@ -22,7 +22,7 @@ async def claim_children(
     Raises SelectorError if the owner's selector cannot be read, NotFound if the owner is gone.
     """
     selector = ownership.selector(owner)
-    claims = ownership.claim(owner, selector, indexes.candidates(children, owner))
+    claims = ownership.claim(owner, selector, indexes.candidates(children, owner, selector))
     if claims.adopt:
         await _confirm(client, kind, owner)
     for child in claims.adopt:

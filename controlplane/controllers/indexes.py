@@ -1,17 +1,23 @@
 """The indexes that controllers share on the informers.
 
 Informers are shared too, with the scheduler for one, so the names say whose they are; and the
-functions stand here once, since an informer knows an index by its function.
+functions stand here once, since an informer knows an index by its function. What is found
+through them are views (`Informer.view`), which are not to be written to.
 """
+
+from functools import partial
 
 from podling.controlplane.controllers import pod_state
 from podling.kube.control.informer import Informer
-from podling.kube.objects import meta
+from podling.kube.objects import label_selectors, meta
+from podling.kube.objects.label_selectors import LabelSelector
 from podling.kube.objects.meta import Object
 
 NAMESPACE_INDEX = "controllers/namespace"
 NODE_INDEX = "controllers/node"
 CONTROLLER_INDEX = "controllers/controller"
+LABEL_INDEX = "controllers/label"
+SELECTOR_INDEX = "controllers/selector"
 
 
 def by_namespace(obj: Object) -> list[str]:
@@ -33,13 +39,57 @@ def by_controller(obj: Object) -> list[str]:
     return [_controlled(meta.namespace(obj), controller.get("uid", ""))]
 
 
+def by_label(obj: Object) -> list[str]:
+    """The index LABEL_INDEX: by namespace, alone and with each label."""
+    namespace = meta.namespace(obj)
+    return [namespace, *[f"{namespace}/{key}={text}" for key, text in meta.labels(obj).items()]]
+
+
+def by_selector(obj: Object) -> list[str]:
+    """The index SELECTOR_INDEX: by all labels that `spec.selector` requires; see `may_select`."""
+    written = (obj.get("spec") or {}).get("selector") or {}
+    is_map = all(isinstance(value, str) for value in written.values())  # as that of a Service
+    required = written if is_map else written.get("matchLabels") or {}
+    namespace = meta.namespace(obj)
+    return [f"{namespace}/{key}={text}" for key, text in required.items()] or [namespace]
+
+
+def may_select(informer: Informer, obj: Object) -> list[Object]:
+    """The objects whose selectors require a label that `obj` has, or none; by SELECTOR_INDEX."""
+    if not len(informer):
+        return []
+    keys = (key for value in by_label(obj) for key in informer.keys_by_index(SELECTOR_INDEX, value))
+    return informer.views(dict.fromkeys(keys))
+
+
+def selected(informer: Informer, namespace: str, selector: LabelSelector) -> list[Object]:
+    """The objects of a namespace that match, by LABEL_INDEX."""
+    required = [
+        f"{namespace}/{each.key}={min(each.values)}"
+        for each in selector.requirements
+        if each.operator in (label_selectors.EQUALS, label_selectors.IN) and len(each.values) == 1
+    ]
+    rarest = min([*required, namespace], key=partial(informer.count_by_index, LABEL_INDEX))
+    return _matching(informer, informer.keys_by_index(LABEL_INDEX, rarest), selector)
+
+
+def _matching(informer: Informer, keys: list[str], selector: LabelSelector) -> list[Object]:
+    return informer.views(key for key in keys if selector.matches(informer.labels(key) or {}))
+
+
 def _controlled(namespace: str, uid: str) -> str:
     return f"{namespace}/{uid}"
 
 
 def controlled_by(informer: Informer, owner: Object) -> list[Object]:
     """The objects whose controller is `owner`."""
-    return informer.by_index(CONTROLLER_INDEX, _controlled(meta.namespace(owner), meta.uid(owner)))
+    value = _controlled(meta.namespace(owner), meta.uid(owner))
+    return informer.views(informer.keys_by_index(CONTROLLER_INDEX, value))
+
+
+def count_controlled_by(informer: Informer, owner: Object) -> int:
+    value = _controlled(meta.namespace(owner), meta.uid(owner))
+    return informer.count_by_index(CONTROLLER_INDEX, value)
 
 
 def siblings(informer: Informer, obj: Object) -> list[Object]:
@@ -48,10 +98,10 @@ def siblings(informer: Informer, obj: Object) -> list[Object]:
     if controller is None:
         return [obj]
     value = _controlled(meta.namespace(obj), controller.get("uid", ""))
-    return informer.by_index(CONTROLLER_INDEX, value)
+    return informer.views(informer.keys_by_index(CONTROLLER_INDEX, value))
 
 
-def candidates(informer: Informer, owner: Object) -> list[Object]:
-    """What `ownership.claim` need look at: the objects of the owner, and orphans."""
-    orphans = informer.by_index(CONTROLLER_INDEX, _controlled(meta.namespace(owner), ""))
-    return controlled_by(informer, owner) + orphans
+def candidates(informer: Informer, owner: Object, selector: LabelSelector) -> list[Object]:
+    """What `ownership.claim` need look at: the objects of the owner, and orphans that match."""
+    orphans = informer.keys_by_index(CONTROLLER_INDEX, _controlled(meta.namespace(owner), ""))
+    return controlled_by(informer, owner) + _matching(informer, orphans, selector)

@@ -23,9 +23,11 @@ Relate = Callable[[Object], Iterable[str]]
 
 def related_keys(informer: Informer, relate: Relate, key: str) -> list[str]:
     """What the object relates to, as it is and as it was before the change being notified."""
-    states = (informer.previous(key), informer.get(key))
-    found = (related for state in states if state is not None for related in relate(state))
-    return list(dict.fromkeys(found))
+    before, now = informer.previous(key), informer.view(key)
+    found = [] if before is None else list(relate(before))
+    if now is not None:
+        found += relate(now)
+    return found and list(dict.fromkeys(found))
 
 
 class Subscriptions:

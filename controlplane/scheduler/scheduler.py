@@ -128,7 +128,7 @@ class Scheduler:
                     self._pods.notify(self._pod_changed, key)
 
     def _node_changed(self, name: str) -> None:
-        node = self._nodes.get(name)
+        node = self._nodes.view(name)
         if node is None:
             self._cluster.remove_node(name)
             self._wake()  # the pods there count no longer
@@ -136,7 +136,7 @@ class Scheduler:
             self._notify_node_change(name)
 
     def _pod_changed(self, key: str) -> None:
-        pod = self._pods.get(key)
+        pod = self._pods.view(key)
         if pod is None:
             self._pod_gone(key)
             return

@@ -16,7 +16,7 @@ the object's name, and all other objects and subscribers go on.
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator, Callable, Mapping
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping
 from random import Random
 from typing import Final, NoReturn, TypeVar
 
@@ -99,8 +99,19 @@ class Informer:
         """The object, decoded afresh for each caller; None if there is none."""
         return self._cache.get(key)
 
+    def view(self, key: str) -> Object | None:
+        """As `get`, but shared and so not to be written to; it lacks `managedFields`.
+
+        It costs a subscriber nothing for the key that it is being notified of.
+        """
+        return self._cache.view(key)
+
+    def views(self, keys: Iterable[str]) -> list[Object]:
+        """As `view`, of objects that exist; they are kept decoded for the next time."""
+        return self._cache.views(keys)
+
     def previous(self, key: str) -> Object | None:
-        """For a subscriber that is being notified of `key`: the object before the change.
+        """For a subscriber that is being notified of `key`: a view from before the change.
 
         None if there was none, and while a new subscriber is notified of what exists.
         """
@@ -147,6 +158,9 @@ class Informer:
 
     def by_index(self, name: str, value: str) -> list[Object]:
         return self._decoded(self._cache.by_index(name, value))
+
+    def count_by_index(self, name: str, value: str) -> int:
+        return self._cache.count(name, value)
 
     def keys_by_index(self, name: str, value: str) -> list[str]:
         return self._cache.by_index(name, value)

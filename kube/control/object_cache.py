@@ -2,11 +2,16 @@
 
 A decoded object costs ten times its JSON, so only the JSON is kept, and the labels and indexed
 values beside it. Objects are decoded when read, so callers may change them.
+
+A *view* is for those that only read, and often: it is decoded once and shared. The object that
+changed last has one, for all subscribers; and a bounded number of those that are read in bulk, as
+the pods of a ReplicaSet are whenever one of them changes.
 """
 
 import logging
+from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 import orjson
 
@@ -17,6 +22,9 @@ log = logging.getLogger(__name__)
 
 #: The values under which an object is found in one index.
 IndexFunction = Callable[[Object], Iterable[str]]
+
+MAX_VIEWS: Final = 8192
+"""Of one kind; as many pods take about 130 MB."""
 
 
 class Entry(NamedTuple):
@@ -36,6 +44,9 @@ class ObjectCache:
         self._entries: dict[str, Entry] = {}
         #: What the last change replaced or removed, by key.
         self._previous: dict[str, Entry] = {}
+        self._views: OrderedDict[str, Object] = OrderedDict()
+        #: The two views made last, with their JSON: as a rule, before and after the last change.
+        self._recent: list[tuple[bytes, Object]] = []
         self._functions: dict[str, IndexFunction] = {}
         self._indexes: dict[str, dict[str, set[str]]] = {}
 
@@ -49,10 +60,33 @@ class ObjectCache:
         entry = self._entries.get(key)
         return None if entry is None else _decode(entry.encoded)
 
+    def view(self, key: str) -> Object | None:
+        """The object without `managedFields`; not to be written to."""
+        return self._views.get(key) or self._view_of(self._entries.get(key))
+
+    def views(self, keys: Iterable[str]) -> list[Object]:
+        """As `view`, of objects that exist and are likely to be read again."""
+        return [self._views.get(key) or self._keep_view(key) for key in keys]
+
     def previous(self, key: str) -> Object | None:
-        """The object as it was before the last change, if that change was about it."""
-        entry = self._previous.get(key)
-        return None if entry is None else _decode(entry.encoded)
+        """A view of the object as it was before the last change, if that change was about it."""
+        return self._view_of(self._previous.get(key))
+
+    def _view_of(self, entry: Entry | None) -> Object | None:
+        if entry is None:
+            return None
+        for encoded, view in self._recent:
+            if encoded is entry.encoded:
+                return view
+        view = _as_view(_decode(entry.encoded))
+        self._recent = [*self._recent[-1:], (entry.encoded, view)]
+        return view
+
+    def _keep_view(self, key: str) -> Object:
+        if len(self._views) >= MAX_VIEWS:
+            self._views.popitem(last=False)
+        view = self._views[key] = _as_view(_decode(self._entries[key].encoded))
+        return view
 
     def encoded(self, key: str) -> bytes | None:
         entry = self._entries.get(key)
@@ -85,6 +119,10 @@ class ObjectCache:
         """The keys of the objects that have `value`, in order. Raises KeyError: no such index."""
         return sorted(self._indexes[name].get(value, ()))
 
+    def count(self, name: str, value: str) -> int:
+        """As `len(by_index(name, value))`."""
+        return len(self._indexes[name].get(value, ()))
+
     def entry(self, obj: Object, encoded: bytes | None = None) -> Entry:
         """What is kept of `obj`; nothing changes yet."""
         kept = self._entries.get(meta.key(obj))
@@ -99,9 +137,14 @@ class ObjectCache:
         )
 
     def put(self, obj: Object, encoded: bytes) -> str:
-        """Keep this state; returns the key."""
+        """Keep this state, which is not to be written to afterwards; returns the key."""
         key = meta.key(obj)
         entry = self.entry(obj, encoded)
+        view, kept = _as_view(obj), self._views.get(key)
+        self._recent = [(entry.encoded, view)]
+        if kept is not None:
+            self._recent.append((self._entries[key].encoded, kept))
+            self._views[key] = view
         self._remember([key])
         self._set(key, entry)
         return key
@@ -125,6 +168,7 @@ class ObjectCache:
         for key in gone:
             self._drop(key)
         for key in changed:
+            self._views.pop(key, None)
             self._set(key, entries[key])
         return sorted(gone + changed)
 
@@ -133,31 +177,39 @@ class ObjectCache:
         self._previous = {key: entries[key] for key in changing if key in entries}
 
     def _set(self, key: str, entry: Entry) -> None:
-        self._drop(key)
-        missing = self._functions.keys() - entry.indexed.keys()
-        if missing:
+        if len(entry.indexed) < len(self._functions):
+            missing = self._functions.keys() - entry.indexed.keys()
             # The index was added after the entry was made.
             obj = _decode(entry.encoded)
             found = {name: _values(name, self._functions[name], obj) for name in missing}
             entry = entry._replace(indexed={**entry.indexed, **found})
+        known = self._entries.get(key)
         self._entries[key] = entry
         for name, values in entry.indexed.items():
-            index = self._indexes[name]
-            for value in values:
-                index.setdefault(value, set()).add(key)
+            before = () if known is None else known.indexed.get(name, ())
+            if values != before:
+                self._reindex(name, key, before, values)
 
     def _drop(self, key: str) -> None:
-        entry = self._entries.pop(key, None)
-        if entry is None:
-            return
-        for name, values in entry.indexed.items():
-            index = self._indexes[name]
-            for value in values:
-                keys = index.get(value)
-                if keys is not None:
-                    keys.discard(key)
-                    if not keys:
-                        del index[value]
+        self._views.pop(key, None)
+        if (entry := self._entries.pop(key, None)) is not None:
+            for name, values in entry.indexed.items():
+                self._reindex(name, key, values, ())
+
+    def _reindex(self, name: str, key: str, before: Iterable[str], after: Iterable[str]) -> None:
+        index = self._indexes[name]
+        for value in set(before):
+            index[value].discard(key)
+            if not index[value]:
+                del index[value]
+        for value in after:
+            index.setdefault(value, set()).add(key)
+
+
+def _as_view(obj: Object) -> Object:
+    """`managedFields` are half of an object, and an update without them leaves them as they are."""
+    metadata = dict(meta.metadata(obj))
+    return {**obj, "metadata": metadata} if metadata.pop("managedFields", None) else obj
 
 
 def _values(name: str, function: IndexFunction, obj: Object) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ Only keys travel. A change enqueues the key; `reconcile` reads the newest state,
 compares, acts, and is called again when that is due, never for one key twice at a time.
 """
 
+import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -34,6 +35,11 @@ Result = Done | RequeueAfter
 
 DONE: Final = Done()
 
+PACE: Final = 0.0005
+"""Seconds of rest for each object that a key has: 30 times what it takes to look at one."""
+MIN_REST, MAX_REST = 0.025, 5.0
+"""Seconds; a shorter rest is not taken."""
+
 
 class Reconciler:
     """Calls `reconcile(key)` for every key that was enqueued, with `workers` at a time.
@@ -54,6 +60,7 @@ class Reconciler:
         self._reconcile = reconcile
         self._workers = workers
         self._queue = AsyncWorkQueue(backoff)
+        self._rests: dict[str, float] = {}
         self._tasks = TaskSet(name)
 
     @property
@@ -73,6 +80,14 @@ class Reconciler:
         """Look at `key` in `seconds`, or earlier if that was agreed already."""
         self._queue.add_after(key, seconds)
 
+    def pace(self, key: str, objects: int) -> None:
+        """From `reconcile`: `key` has this many objects, and so rests before it is taken again.
+
+        Without it, a change of each of a thousand pods means a million pods to look at.
+        """
+        if objects * PACE >= MIN_REST:
+            self._rests[key] = min(objects * PACE, MAX_REST)
+
     async def start(self) -> None:
         for number in range(self._workers):
             self._tasks.spawn(self._work(), name=f"worker-{number}")
@@ -87,7 +102,10 @@ class Reconciler:
             try:
                 await self._work_on(key)
             finally:
-                self._queue.done(key)
+                if rest := self._rests.pop(key, 0):
+                    asyncio.get_running_loop().call_later(rest, self._queue.done, key)
+                else:
+                    self._queue.done(key)
 
     async def _work_on(self, key: str) -> None:
         try:

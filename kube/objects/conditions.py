@@ -18,7 +18,10 @@ UNKNOWN = "Unknown"
 
 def find(conditions: Iterable[Mapping[str, Any]] | None, type: str) -> Mapping[str, Any] | None:  # noqa: A002
     """The condition of that type; there is at most one."""
-    return next((one for one in conditions or () if one.get("type") == type), None)
+    for one in conditions or ():
+        if one.get("type") == type:
+            return one
+    return None
 
 
 def is_true(conditions: Iterable[Mapping[str, Any]] | None, type: str) -> bool:  # noqa: A002

@@ -56,7 +56,11 @@ def owner_references(obj: Mapping[str, Any]) -> list[Object]:
 
 def controller_of(obj: Mapping[str, Any]) -> Object | None:
     """The owner reference marked as controller; an object has at most one."""
-    return next((owner for owner in owner_references(obj) if owner.get("controller")), None)
+    owner: Object
+    for owner in metadata(obj).get("ownerReferences") or ():
+        if owner.get("controller"):
+            return owner
+    return None
 
 
 def is_controlled_by(obj: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
