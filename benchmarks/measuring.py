@@ -4,11 +4,15 @@ import contextlib
 import os
 import statistics
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransportConfig
+from podling.launcher.layout import ADMIN
+from podling.launcher.tls import replicas_transport
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 
@@ -34,6 +38,18 @@ def fresh_cluster(replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator
             yield cluster
     finally:
         clusters.close()
+
+
+@contextlib.asynccontextmanager
+async def patient_client(cluster: TestCluster) -> AsyncIterator[Client]:
+    """One that stays with an API server that the benchmark makes slow."""
+    config = HttpTransportConfig(connect_timeout=16, max_requests=64, probe_timeout=60)
+    launcher = cluster.launcher
+    transport = replicas_transport(launcher.layout, launcher.load(), ADMIN, config=config)
+    try:
+        yield Client(transport, user_agent="benchmark", request_timeout=60)
+    finally:
+        await transport.close()
 
 
 def memory(pid: int) -> tuple[float, float]:

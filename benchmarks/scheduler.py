@@ -16,7 +16,7 @@ from random import Random
 import http_load
 import orjson
 import uvloop
-from measuring import Goal, ProcessorTime, fresh_cluster, memory, report
+from measuring import Goal, ProcessorTime, fresh_cluster, memory, patient_client, report
 
 from podling.controlplane.scheduler.batch import Batch
 from podling.controlplane.scheduler.decide import Placement
@@ -96,7 +96,7 @@ async def throughput(cluster: TestCluster, kubelets: str, count: int) -> None:
 async def matching(cluster: TestCluster, round_: str, fields: str, count: int) -> None:
     """Return when that many pods of the round match the field selector."""
     async with (
-        cluster.client() as client,
+        patient_client(cluster) as client,
         client.watch(kinds.POD, label_selector=f"round={round_}", field_selector=fields) as events,
     ):
         async for event in events:
