@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from podling.controlplane.scheduler.cycle import Cycle
+from podling.controlplane.scheduler.cycle import Cycle, Rejection
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.node_affinity import NodeAffinity
 from podling.controlplane.scheduler.pod_info import PodInfo
@@ -59,20 +59,20 @@ def decide(
     if likely is not None and cycle.filter_promised(likely) is None:
         return Placement(likely.facts.name, 1)
     enough = profile.feasible_nodes_to_find(len(snapshot.nodes))
-    reasons: Counter[str] = Counter()
-    rejected_by: set[str] = set()
+    rejections: list[Rejection] = []
     feasible: list[NodeInfo] = []
     check = cycle.filter_promised if snapshot.nominated else cycle.filter
     for node in _from_anywhere(snapshot.nodes, enough, rng):
         rejection = check(node)
         if rejection is not None:
-            reasons.update(rejection.reasons)
-            rejected_by.add(rejection.plugin.name)
+            rejections.append(rejection)
             continue
         feasible.append(node)
         if len(feasible) == enough:
             break
     if not feasible:
+        reasons = Counter(reason for each in rejections for reason in each.reasons)
+        rejected_by = (each.plugin.name for each in rejections)
         return Unschedulable(_message(len(snapshot.nodes), reasons), frozenset(rejected_by))
     best = _best(cycle, feasible)
     chosen = best.pop(rng.randrange(len(best)))

@@ -54,8 +54,21 @@ class NodeInfo:
     host_ports: list[HostPort] = field(default_factory=list)
     groups: Counter[object] = field(default_factory=Counter)
     """How many pods of each group run here."""
+    _usage: str = ""
+
+    @property
+    def usage(self) -> str:
+        """Equal for nodes with the same resources, and as much of each requested."""
+        if not self._usage:
+            amounts = (*self.facts.allocatable.items(), self.assumed_cpu, self.assumed_memory)
+            self._usage = repr((amounts, *self.requested.items()))
+        return self._usage
+
+    def set_facts(self, facts: NodeFacts) -> None:
+        self.facts, self._usage = facts, ""
 
     def add(self, pod: PodInfo) -> None:
+        self._usage = ""
         self.pods[pod.key] = pod
         self.requested.update(pod.requests)
         self.assumed_cpu += pod.assumed_cpu
@@ -74,6 +87,7 @@ class NodeInfo:
         return copy
 
     def remove(self, key: str) -> None:
+        self._usage = ""
         pod = self.pods.pop(key)
         self.requested.subtract(pod.requests)
         self.assumed_cpu -= pod.assumed_cpu

@@ -356,4 +356,4 @@ def _group(pod: Object) -> object:
     if owner is not None:
         return owner.get("uid")
     labels = meta.labels(pod)
-    return (meta.namespace(pod), frozenset(labels.items())) if labels else None
+    return f"{meta.namespace(pod)}/{sorted(labels.items())}" if labels else None

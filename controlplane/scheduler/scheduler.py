@@ -10,6 +10,7 @@ the configuration allows. Everything is woken by what the informers report: noth
 
 import asyncio
 import contextlib
+import itertools
 import logging
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
@@ -54,6 +55,8 @@ log = logging.getLogger(__name__)
 
 SCHEDULED: Final = "Scheduled"
 FAILED_SCHEDULING: Final = "FailedScheduling"
+DECISIONS_IN_A_ROW: Final = 16
+"""Before the rest of the process has its turn; their bindings reach the store together."""
 
 
 class Scheduler:
@@ -228,7 +231,7 @@ class Scheduler:
     async def _run(self) -> None:
         for source in (self._namespaces, self._nodes, self._pods, self._binder, self._preemptor):
             await source.wait_synced()
-        while True:
+        for number in itertools.count(1):
             await self._slots.acquire()
             pod = self._waiting[await self._next()]
             try:
@@ -239,8 +242,9 @@ class Scheduler:
                 self._pending.failed(pod.key, self._now())
                 self._slots.release()
                 self._refuse(pod, pod_conditions.SCHEDULER_ERROR, f"cannot decide: {error!r}")
-            # The bindings begun so far are sent before the next decision is made.
-            await asyncio.sleep(0)
+            # A pod that fits nowhere has cost a look at every node.
+            if number % DECISIONS_IN_A_ROW == 0 or not self._cluster.is_assumed(pod):
+                await asyncio.sleep(0)
 
     async def _next(self) -> str:
         """The key of the pod whose turn it is."""

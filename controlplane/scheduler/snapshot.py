@@ -124,7 +124,7 @@ class Cluster:
                 return False
             self._count_node(node.facts, -1)
             self._count_node(facts, 1)
-            node.facts = facts
+            node.set_facts(facts)
             return True
         node = self._nodes[facts.name] = NodeInfo(facts)
         self._count_node(facts, 1)
@@ -175,7 +175,7 @@ class Cluster:
 
     def assume(self, pod: PodInfo, node_name: str) -> PodInfo:
         """`pod` was given to the node, and the API server is about to get its binding."""
-        placed = replace(pod, node_name=node_name)
+        placed = replace(pod, node_name=node_name, waits=False)
         self.set_pod(placed)
         self._assumed.add(pod.key)
         return placed

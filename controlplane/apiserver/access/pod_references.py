@@ -87,10 +87,10 @@ def _named_by_volume(volume: Object, pod: str) -> Iterator[tuple[str, str | None
 
 def _volume_secrets(source: Object) -> Iterator[tuple[str | None, str | None]]:
     """Namespaces and names of the secrets that a volume's driver needs on the node."""
-    for field in _SECRET_REFS:
-        secret = (source.get(field) or {}).get("secretRef") or {}
+    for field in source.keys() & _SECRET_REFS:
+        secret = (source[field] or {}).get("secretRef") or {}
         yield secret.get("namespace"), secret.get("name")
-    for field in _CSI_SECRETS:
+    for field in _CSI_SECRETS if "csi" in source else ():
         secret = (source.get("csi") or {}).get(field) or {}
         yield secret.get("namespace"), secret.get("name")
 

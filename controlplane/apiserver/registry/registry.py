@@ -438,7 +438,8 @@ def _finish_update(
         wrong = part.validate(new, old)
     _keep_managers(new, entries)
     _judge(kind, meta.name(old), wrong, call)
-    call.warn(strategy.warnings(new))
+    if subresource not in ("status", "binding"):  # warnings are for the author of the spec
+        call.warn(strategy.warnings(new))
 
 
 def _keep_managers(obj: Object, entries: list[Object]) -> None:

@@ -5,7 +5,7 @@ from statistics import pstdev
 
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.node_resources_fit import CPU_AND_MEMORY
-from podling.controlplane.scheduler.plugins.plugin import MAX_SCORE, Plugin
+from podling.controlplane.scheduler.plugins.plugin import MAX_SCORE, Plugin, score_by_usage
 from podling.controlplane.scheduler.pod_info import PodInfo, Resources
 from podling.controlplane.scheduler.snapshot import Snapshot
 
@@ -22,11 +22,9 @@ class NodeResourcesBalancedAllocation(Plugin[Resources]):
 
     def score(self, state: Resources, nodes: Sequence[NodeInfo]) -> list[float]:
         """75 if the pod leaves the balance as it is, more if it mends it, less if it upsets it."""
-        half = MAX_SCORE / 2
-        return [
-            half + (half + self._balance(node, state) - self._balance(node, {})) / 2
-            for node in nodes
-        ]
+        return score_by_usage(
+            nodes, lambda node: 75 + (self._balance(node, state) - self._balance(node, {})) / 2
+        )
 
     def _balance(self, node: NodeInfo, more: Resources) -> float:
         """100 if the same share of every resource is requested, 50 if all of one of two is."""

@@ -9,7 +9,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from podling.controlplane.scheduler.node_info import NodeInfo
-from podling.controlplane.scheduler.plugins.plugin import ACCEPTED, MAX_SCORE, Plugin
+from podling.controlplane.scheduler.plugins.plugin import (
+    ACCEPTED,
+    MAX_SCORE,
+    Plugin,
+    score_by_usage,
+)
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects import quantity
@@ -85,7 +90,7 @@ class NodeResourcesFit(Plugin[PodInfo]):
         return name in self._ignored or bool(slash and domain in self._ignored)
 
     def score(self, state: PodInfo, nodes: Sequence[NodeInfo]) -> list[float]:
-        return [self._points(state, node) for node in nodes]
+        return score_by_usage(nodes, lambda node: self._points(state, node))
 
     def _points(self, pod: PodInfo, node: NodeInfo) -> float:
         total, weights = 0.0, 0

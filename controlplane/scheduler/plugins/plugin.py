@@ -111,3 +111,10 @@ def fewest_is_best(counts: Sequence[float]) -> list[float] | None:
     if min(counts) == most:
         return None
     return [MAX_SCORE * (most - count) / most for count in counts]
+
+
+def score_by_usage(nodes: Sequence[NodeInfo], score: Callable[[NodeInfo], float]) -> list[float]:
+    """For a score that depends on `NodeInfo.usage` alone: once for all nodes that are alike."""
+    usages = [node.usage for node in nodes]
+    points = {usage: score(node) for usage, node in dict(zip(usages, nodes, strict=True)).items()}
+    return [points[usage] for usage in usages]

@@ -153,21 +153,17 @@ class PodTopologySpread(Plugin[Spread]):
         if not state.preferred:
             return None
         # Constraints of its own rule out nodes that lack a label; the defaults take what there is.
-        strict = state.pod.spread
-        scored = [node for node in nodes if not strict or _has_labels(node, state.preferred)]
-        if not scored:
-            return None
-        costs = dict.fromkeys((node.facts.name for node in scored), 0.0)
-        for constraint in state.preferred:
-            _add_costs(costs, state, constraint, scored)
-        least, most = min(costs.values()), max(costs.values())
-        if least == most and len(scored) == len(nodes):
-            return None
+        scored = nodes
+        if state.pod.spread:
+            scored = [node for node in nodes if _has_labels(node, state.preferred)]
+        columns = (_costs(state, constraint, scored) for constraint in state.preferred)
+        costs = dict(zip(scored, map(sum, zip(*columns, strict=True)), strict=True))
+        least, most = min(costs.values(), default=0), max(costs.values(), default=0)
+        if least == most:
+            alike = len(scored) in (0, len(nodes))
+            return None if alike else [MAX_SCORE * (node in costs) for node in nodes]
         return [
-            MAX_SCORE * ((most + least - costs[node.facts.name]) / most)
-            if most and node.facts.name in costs
-            else MAX_SCORE * (node.facts.name in costs)
-            for node in nodes
+            MAX_SCORE * ((most + least - costs.get(node, most + least)) / most) for node in nodes
         ]
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
@@ -193,20 +189,13 @@ def _domains(
     return Domains(constraint, counts, least, int(query.matches(pod)))
 
 
-def _add_costs(
-    costs: dict[str, float], state: Spread, constraint: SpreadConstraint, nodes: list[NodeInfo]
-) -> None:
-    """Add to each node's costs those of its domain: the more domains, the more a pod counts."""
-    query, key = _Counted.by(state.pod, constraint), constraint.topology_key
-    if key == HOSTNAME:
-        counts = {node.facts.name: query.count_on(node) for node in nodes}
-    else:
-        everywhere = state.snapshot.count(query)
-        values = {node.facts.labels[key] for node in nodes if key in node.facts.labels}
-        counts = {value: everywhere.get(value, 0) for value in values}
-    weight = math.log(len(counts) + 2)
-    for node in nodes:
-        name = node.facts.name
-        value = name if key == HOSTNAME else node.facts.labels.get(key)
-        if value is not None:
-            costs[name] += counts[value] * weight + constraint.max_skew - 1
+def _costs(state: Spread, constraint: SpreadConstraint, nodes: Sequence[NodeInfo]) -> list[float]:
+    """Of each node's domain: the more domains there are, the more a pod counts."""
+    query, base = _Counted.by(state.pod, constraint), constraint.max_skew - 1
+    if constraint.topology_key == HOSTNAME:
+        weight = math.log(len(nodes) + 2)
+        return [query.count_on(node) * weight + base for node in nodes]
+    counts = state.snapshot.count(query)
+    domains = [node.facts.labels.get(constraint.topology_key) for node in nodes]
+    weight = math.log(len(set(domains) - {None}) + 2)
+    return [0 if each is None else counts.get(each, 0) * weight + base for each in domains]

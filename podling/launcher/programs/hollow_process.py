@@ -1,5 +1,6 @@
 """The process of all hollow nodes of a cluster."""
 
+import asyncio
 import logging
 import os
 
@@ -10,8 +11,12 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Stop
 from podling.aiokit.tasks import TaskSet
+from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransportConfig
+from podling.kube.client.transport import Transport
+from podling.kube.kinds import Kind
+from podling.kube.objects.meta import Object
 from podling.launcher import tls
 from podling.launcher.cluster_file import HOLLOW_LABEL, Cluster
 from podling.launcher.layout import Layout
@@ -25,6 +30,20 @@ TRANSPORT = HttpTransportConfig(max_requests=64, probe_timeout=10.0)
 """Its own load makes an API server slow to answer, which is no reason to leave it."""
 
 
+class _EventsLast(Client):
+    """Creates one Event at a time, so that they do not hold up the status of pods, or leases."""
+
+    def __init__(self, transport: Transport, *, user_agent: str) -> None:
+        super().__init__(transport, user_agent=user_agent)
+        self._creating_event = asyncio.Lock()
+
+    async def create(self, kind: Kind, obj: Object, namespace: str = "") -> Object:
+        if kind != kinds.EVENT:
+            return await super().create(kind, obj, namespace)
+        async with self._creating_event:
+            return await super().create(kind, obj, namespace)
+
+
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
     """Run until SIGTERM. The containers are lost then, as when a node reboots."""
     return components.run_process(_serve(layout, cluster, name))
@@ -36,7 +55,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
         cluster.hollow_node_names, HOLLOW_LABEL, PROFILES[cluster.timings].node_lease_renew_interval
     )
     transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
-    client = Client(transport, user_agent=f"podling-node/{name}")
+    client = _EventsLast(transport, user_agent=f"podling-node/{name}")
     nodes = HollowNodes(config, client, system_wall_clock, ids.system_rng(), stop.fail)
 
     async def report_ready() -> None:

@@ -21,6 +21,7 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 from podling.controlplane.store.store import StoreStatus
 from podling.launcher.storage_socket import messages
+from podling.launcher.storage_socket.frame_writer import FrameWriter
 from podling.launcher.storage_socket.messages import HEADER, Kind
 
 TIMEOUT = 10.0
@@ -190,6 +191,7 @@ class Calls(asyncio.Protocol):
         self._timer: asyncio.TimerHandle | None = None
         self._on_part: dict[int, Callable[[bytes], None]] = {}
         self._last = 0
+        self._writer: FrameWriter
         self._transport: asyncio.WriteTransport | None = None
 
     async def call(
@@ -214,7 +216,7 @@ class Calls(asyncio.Protocol):
             self._timer = loop.call_at(deadline, self._expire)
         if on_part is not None:
             self._on_part[number] = on_part
-        self._transport.write(messages.frame(number, kind, messages.encode(arguments)))
+        self._writer.write(number, kind, messages.encode(arguments))
         try:
             return await future
         finally:
@@ -237,6 +239,7 @@ class Calls(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
+        self._writer = FrameWriter(self._transport)
 
     def connection_lost(self, exc: Exception | None) -> None:
         for _, future in self._waiting.values():

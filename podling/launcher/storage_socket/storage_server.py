@@ -19,6 +19,7 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 from podling.controlplane.store.store import StoreStatus
 from podling.launcher.storage_socket import messages
+from podling.launcher.storage_socket.frame_writer import FrameWriter
 from podling.launcher.storage_socket.messages import PART_BYTES, Kind, WatchPart
 
 log = logging.getLogger(__name__)
@@ -72,12 +73,14 @@ class Connection(asyncio.Protocol):
         self._frames = messages.FrameReader()
         self._calls = TaskSet("storage-socket")
         self._watch: Watch | None = None
+        self._writer: FrameWriter
         self._transport: asyncio.WriteTransport
         self._writable = asyncio.Event()
         self._writable.set()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
+        self._writer = FrameWriter(self._transport)
         self._connections.add(self)
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -110,7 +113,7 @@ class Connection(asyncio.Protocol):
             answer, payload = Kind.RESULT, messages.encode(result)
         except StorageError as error:
             answer, payload = Kind.ERROR, messages.refusal(error)
-        self._transport.write(messages.frame(call, answer, payload))
+        self._writer.write(call, answer, payload)
 
     async def _do(self, call: int, kind: int, *arguments: Any) -> object:
         """Returns what the RESULT holds. Raises StorageError."""
@@ -164,7 +167,7 @@ class Connection(asyncio.Protocol):
 
     async def _send_part(self, call: int, part: object) -> None:
         """Returns when the client is ready for more; meanwhile others have their turn."""
-        self._transport.write(messages.frame(call, Kind.PART, messages.encode(part)))
+        self._writer.write(call, Kind.PART, messages.encode(part))
         await asyncio.sleep(0)
         await self._writable.wait()
 

@@ -128,6 +128,14 @@ def test_the_books_are_right_after_any_story() -> None:
         check(books)
 
 
+def test_the_binding_of_an_assumed_pod_is_no_further_change() -> None:
+    books = cluster("n1")
+    before = books.generation
+    books.assume(a_pod("a"), "n1")
+    books.set_pod(a_pod("a", node_name="n1", phase="Running"))
+    assert books.generation == before + 1
+
+
 def test_a_node_is_promised_to_the_most_important() -> None:
     books = cluster("n1")
     lesser, greater = a_pod("lesser", priority=1), a_pod("greater", priority=2)

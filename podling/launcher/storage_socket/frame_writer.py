@@ -1,0 +1,28 @@
+"""Sends the frames of one pass of the event loop together.
+
+Each write is a system call that wakes the other process. Puts that arrive together also share one
+round of Raft and one fsync.
+"""
+
+import asyncio
+
+from podling.launcher.storage_socket import messages
+from podling.launcher.storage_socket.messages import Kind
+
+
+class FrameWriter:
+    """Keeps the order of frames; those for a transport that is closing are dropped."""
+
+    def __init__(self, transport: asyncio.WriteTransport) -> None:
+        self._transport = transport
+        self._frames: list[bytes] = []
+
+    def write(self, call: int, kind: Kind, payload: bytes) -> None:
+        if not self._frames:
+            asyncio.get_running_loop().call_soon(self._flush)
+        self._frames.append(messages.frame(call, kind, payload))
+
+    def _flush(self) -> None:
+        frames, self._frames = self._frames, []
+        if not self._transport.is_closing():
+            self._transport.write(b"".join(frames))
