@@ -17,12 +17,15 @@ from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
+from podling.kube.control.informer import Informer
 from podling.kube.control.partitioned_informers import PartitionedInformers
-from podling.kube.objects import conditions
+from podling.kube.objects import conditions, meta, pod_resources
+from podling.kube.objects.meta import Object
+from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.inprocess_channel import channel_to
-from podling.simulate.runtime import MemoryRuntime
+from podling.simulate.runtime import Context, MemoryRuntime
 
 NETWORK: Final = IPv4Address("240.0.0.0")
 """Node N has the Nth /24 from here. The block is reserved (RFC 1112): no host answers in it."""
@@ -76,6 +79,32 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
         )
 
 
+class _HollowRuntime(MemoryRuntime):
+    """Containers that are meant to complete do so as soon as they have started."""
+
+    def __init__(self, clock: WallClock, pod_cidr: str, pods: Informer) -> None:
+        super().__init__(clock, pod_cidr=pod_cidr)
+        self._pods = pods
+
+    async def StartContainer(
+        self, request: cri.StartContainerRequest, context: Context
+    ) -> cri.StartContainerResponse:
+        response = await super().StartContainer(request, context)
+        sandbox, container = await self._find(request.container_id, context)
+        named = sandbox.config.metadata
+        pod = self._pods.view(meta.join_key(named.namespace, named.name))
+        if pod is not None and _completes(pod["spec"], container.config.metadata.name):
+            self._end(sandbox, container, 0)
+        return response
+
+
+def _completes(spec: Object, name: str) -> bool:
+    for container in spec.get("initContainers") or ():
+        if container["name"] == name:
+            return not pod_resources.is_sidecar(container)
+    return spec.get("restartPolicy") in ("Never", "OnFailure")
+
+
 class HollowNodes:
     """A component. `start` returns immediately: the nodes wait for an API server."""
 
@@ -120,8 +149,10 @@ class HollowNodes:
 
     async def _start_nodes(self) -> None:
         for config in self._unstarted:
+            bound = f"spec.nodeName={config.node_name}"
+            pods = self._informers.informer(kinds.POD, field_selector=bound)
             # The calls that it lacks are answered with UNIMPLEMENTED.
-            runtime = MemoryRuntime(self._clock, pod_cidr=config.pod_cidr)  # type: ignore[abstract]
+            runtime = _HollowRuntime(self._clock, config.pod_cidr, pods)  # type: ignore[abstract]
             kubelet = Kubelet(
                 replace(config, runtime_socket=channel_to(runtime)),
                 self._client,

@@ -85,7 +85,7 @@ class PodProbes:
         probes = _ContainerProbes(target, self._prober, self._changed, self._failed, self._owner)
         recorded = _recorded(pod, container.id)
         probes.begin(recorded)
-        if not recorded.get("ready"):
+        if self._settle_time and not recorded.get("ready"):
             probes.settle(partial(self._refresh, container.sandbox_id), self._settle_time)
         return probes
 

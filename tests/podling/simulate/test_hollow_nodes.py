@@ -44,7 +44,10 @@ async def ready_pod(world: World, node: str) -> Object:
     }
     volume = {"name": "host", "hostPath": {"path": f"{NOWHERE}/host", "type": "DirectoryOrCreate"}}
     spec = {"nodeName": node, "containers": [container], "volumes": [volume]}
-    spec |= {"restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
+    spec |= {
+        "initContainers": [{"name": "init", "image": "busybox"}],
+        "tolerations": [{"operator": "Exists"}],
+    }
     await world.make(kinds.POD, {"metadata": {"name": "web"}, "spec": spec})
 
     async def is_ready() -> bool:
@@ -69,16 +72,15 @@ async def test_a_pod_lives_on_its_node_alone_and_leaves_nothing_on_the_machine(
     assert [record.message for record in complaints if ".kubelet." in record.name] == []
 
 
-async def test_a_container_that_is_made_to_exit_ends_its_pod(
-    world: World, nodes: HollowNodes
-) -> None:
-    await ready_pod(world, "hollow-1")
-    nodes.runtimes["hollow-1"].exit("web", "app", 1)
+async def test_the_pod_of_a_job_completes(world: World, nodes: HollowNodes) -> None:
+    spec = {"nodeName": "hollow-1", "containers": [{"name": "work", "image": "busybox"}]}
+    spec |= {"restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
+    await world.make(kinds.POD, {"metadata": {"name": "job"}, "spec": spec})
 
-    async def has_failed() -> bool:
-        return bool((await world.get(kinds.POD, "web"))["status"]["phase"] == "Failed")
+    async def has_succeeded() -> bool:
+        return bool((await world.get(kinds.POD, "job"))["status"]["phase"] == "Succeeded")
 
-    await world.until("the pod has failed", has_failed)
+    await world.until("the pod has succeeded", has_succeeded)
 
 
 def test_the_leases_of_many_nodes_are_renewed_at_an_even_and_bounded_rate() -> None:
