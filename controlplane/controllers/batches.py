@@ -4,6 +4,7 @@ If the first fails (a quota, a bad template), it was one request and not five hu
 Source: kube-controller-manager's slowStartBatch.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
@@ -14,6 +15,8 @@ from podling.kube.objects.errors import ApiError
 T = TypeVar("T")
 Failure = ApiError | TransportError
 FAILURES = (ApiError, TransportError)
+IN_FLIGHT = 64
+"""Requests at a time: an API server in the same process works on all before anything else."""
 
 
 async def slow_start(
@@ -37,10 +40,12 @@ async def all_of(
     items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str
 ) -> Failure | None:
     """Run `act` for all items concurrently; returns the first failure, after all have ended."""
+    slots = asyncio.Semaphore(IN_FLIGHT)
 
     async def attempt(item: T) -> Failure | None:
         try:
-            await act(item)
+            async with slots:
+                await act(item)
         except FAILURES as error:
             return error
         return None

@@ -13,7 +13,7 @@ adopt. What else concerns it is named by `also`.
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 
-from podling.controlplane.controllers import ownership
+from podling.controlplane.controllers import indexes, ownership
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import (
     CONTROLLER_INDEX,
@@ -49,8 +49,9 @@ class Controller(ABC):
         self.owners.add_index(NAMESPACE_INDEX, by_namespace)
         self._relations: list[tuple[Informer, Relate]] = []
         self._observed: list[tuple[Informer, Callable[[str], None]]] = []
-        for kind in owns:
-            children = context.informers.informer(kind)
+        self._children = [context.informers.informer(owned) for owned in owns]
+        for children in self._children:
+            self.owners.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
             children.add_index(CONTROLLER_INDEX, by_controller)
             self.also(children, self._owners_of)
         self._superseded: dict[str, str] = {}
@@ -63,6 +64,14 @@ class Controller(ABC):
     @abstractmethod
     async def reconcile(self, key: str) -> Result:
         """Move the current state towards the desired state of the object; see `Reconciler`."""
+
+    def concerns(self, owner: Object) -> bool:
+        """Whether a change of `owner` itself needs `reconcile`; for kinds of which few do."""
+        return True
+
+    def pace(self, key: str, objects: int) -> None:
+        """See `Reconciler.pace`; what an owner controls is counted without this."""
+        self._reconciler.pace(key, objects)
 
     def also(self, informer: Informer, relate: Relate) -> None:
         """Before the start: reconcile the keys that `relate` names when an object changes."""
@@ -79,7 +88,7 @@ class Controller(ABC):
             await self._subscriptions.add(informer, subscriber)
         for informer, relate in self._relations:
             await self._subscriptions.relate(informer, relate, enqueue)
-        await self._subscriptions.add(self.owners, enqueue)
+        await self._subscriptions.add(self.owners, self._owner_changed)
         await self._reconciler.start()
 
     async def stop(self) -> None:
@@ -99,10 +108,17 @@ class Controller(ABC):
             self._superseded[meta.key(owner)] = meta.resource_version(owner)
         return True
 
+    def _owner_changed(self, key: str) -> None:
+        owner = self.owners.view(key)
+        if owner is None or self.concerns(owner):
+            self._reconciler.enqueue(key)
+
     async def _reconcile_current(self, key: str) -> Result:
         if self._superseded.get(key) == self.owners.resource_version(key):
             return DONE  # the informer will enqueue it
         self._superseded.pop(key, None)
+        if self._children and (owner := self.owners.view(key)) is not None:
+            self.pace(key, sum(indexes.count_controlled_by(each, owner) for each in self._children))
         return await self.reconcile(key)
 
     def _owners_of(self, child: Object) -> list[str]:
@@ -114,12 +130,13 @@ class Controller(ABC):
             return [meta.join_key(namespace, controller["name"])]
         return [
             meta.key(candidate)
-            for candidate in self.owners.by_index(NAMESPACE_INDEX, namespace)
+            for candidate in indexes.may_select(self.owners, child)
             if ownership.selects(candidate, child)
         ]
 
 
 def _is_of(reference: Object, kind: Kind) -> bool:
     """Whether the reference is to an object of that kind, in whichever version."""
-    group = str(reference.get("apiVersion", "")).rpartition("/")[0]
-    return reference.get("kind") == kind.kind and group == kind.group
+    if reference.get("kind") != kind.kind:
+        return False
+    return str(reference.get("apiVersion", "")).rpartition("/")[0] == kind.group

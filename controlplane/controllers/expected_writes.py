@@ -34,7 +34,7 @@ class ExpectedWrites:
 
     def observe(self, key: str) -> None:
         if self._expectations.expects(key):
-            self._expectations.observe(key, self._informer.get(key))
+            self._expectations.observe(key, self._informer.view(key))
 
     def behind(self, owner: str) -> float:
         """0 if the informer shows all that was written for `owner`; call it before reading that.

@@ -65,12 +65,9 @@ def wanted(daemon_set: Object, node: Object) -> Wanted:
     fits = spec.get("nodeName", name) in ("", name)
     if not fits or not node_selection(spec).matches(name, meta.labels(node)):
         return Wanted(run=False, stay=False)
-    accepted = tolerations({"tolerations": _tolerations(spec)})
-    refused = [
-        taint
-        for taint in taints_of(node, NO_SCHEDULE, NO_EXECUTE)
-        if not tolerates(accepted, taint)
-    ]
+    tainted = taints_of(node, NO_SCHEDULE, NO_EXECUTE)
+    accepted = tolerations({"tolerations": _tolerations(spec)}) if tainted else ()
+    refused = [taint for taint in tainted if not tolerates(accepted, taint)]
     return Wanted(run=not refused, stay=all(one["effect"] != NO_EXECUTE for one in refused))
 
 

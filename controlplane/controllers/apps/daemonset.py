@@ -39,7 +39,7 @@ class DaemonSetController(Controller):
         Nodes report every few seconds, which says nothing here.
         """
         key = meta.key(node)
-        before, after = (_facts(one) for one in (self._nodes.previous(key), self._nodes.get(key)))
+        before, after = (_facts(one) for one in (self._nodes.previous(key), self._nodes.view(key)))
         return [] if before == after else self.owners.keys()
 
     async def reconcile(self, key: str) -> Result:
@@ -52,7 +52,8 @@ class DaemonSetController(Controller):
             return DONE
         revisions = await self._history.sync(daemon_set)
         current = meta.labels(revisions.current)[POD_HASH_LABEL]
-        nodes = self._nodes.objects()
+        nodes = self._nodes.views(self._nodes.keys())
+        self.pace(key, len(nodes))
         behind, postponed = self._pods.writes.behind(key), 0.0
         pods = daemon_pods.by_node(await self._pods.claim(daemon_set))
         now = self.context.clock()

@@ -17,6 +17,8 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
 
+RECREATE_INDEX = "controllers/recreate"
+
 
 @dataclass(frozen=True, slots=True)
 class DeploymentPlan:
@@ -68,6 +70,11 @@ def plan_deployment(
     return DeploymentPlan(scale=tuple(steps), delete=tuple(expired), revision=known)
 
 
+def _by_recreating(deployment: Object) -> list[str]:
+    """The index RECREATE_INDEX: by namespace, those with the strategy Recreate."""
+    return [meta.namespace(deployment)] if _recreates(deployment) else []
+
+
 class DeploymentController(Controller):
     """Reconciles the keys of Deployments."""
 
@@ -77,19 +84,22 @@ class DeploymentController(Controller):
         self._replica_sets = context.informers.informer(kinds.REPLICA_SET)
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(CONTROLLER_INDEX, by_controller)
+        self.owners.add_index(RECREATE_INDEX, _by_recreating)
         self.also(self._pods, self._waiting_for)
 
     def _waiting_for(self, pod: Object) -> list[str]:
         """A Deployment that recreates goes on when the last old pod has ended."""
+        if not self.owners.count_by_index(RECREATE_INDEX, meta.namespace(pod)):
+            return []
         controller = meta.controller_of(pod)
         if controller is None or controller.get("kind") != kinds.REPLICA_SET.kind:
             return []
         key = meta.join_key(meta.namespace(pod), controller["name"])
-        replica_set = self._replica_sets.get(key)
+        replica_set = self._replica_sets.view(key)
         owner = None if replica_set is None else meta.controller_of(replica_set)
         if owner is None:
             return []
-        deployment = self.owners.get(meta.join_key(meta.namespace(pod), owner["name"]))
+        deployment = self.owners.view(meta.join_key(meta.namespace(pod), owner["name"]))
         return [meta.key(deployment)] if deployment and _recreates(deployment) else []
 
     async def reconcile(self, key: str) -> Result:

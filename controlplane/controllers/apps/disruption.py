@@ -7,11 +7,10 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import pod_state
+from podling.controlplane.controllers import indexes, pod_state
 from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
-from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
@@ -92,11 +91,13 @@ class DisruptionController(Controller):
         super().__init__(context, kinds.POD_DISRUPTION_BUDGET, workers=workers)
         self._served = served
         self._pods = context.informers.informer(kinds.POD)
-        self._pods.add_index(NAMESPACE_INDEX, by_namespace)
+        self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
+        self.owners.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
+        self._scaled = {kind: context.informers.informer(kind) for kind in SCALED.values()}
         self.also(self._pods, self._protecting)
 
     def _protecting(self, pod: Object) -> list[str]:
-        budgets = self.owners.by_index(NAMESPACE_INDEX, meta.namespace(pod))
+        budgets = indexes.may_select(self.owners, pod)
         return [meta.key(budget) for budget in budgets if _selects(budget, pod)]
 
     async def reconcile(self, key: str) -> Result:
@@ -105,14 +106,14 @@ class DisruptionController(Controller):
             return DONE
         now = self.context.clock()
         try:
-            label_selectors.from_object(budget["spec"].get("selector"))
+            selector = label_selectors.from_object(budget["spec"].get("selector"))
         except SelectorError as error:
             text = f"Failed to get pods: {error}"
             self.context.recorder.event(budget, WARNING, "NoPods", text)
             await self._fail(budget, str(error), now)
             return DONE
-        found = self._pods.by_index(NAMESPACE_INDEX, meta.namespace(budget))
-        pods = [pod for pod in found if _selects(budget, pod)]
+        pods = indexes.selected(self._pods, meta.namespace(budget), selector)
+        self.pace(key, len(pods))
         try:
             expected = await self._expected(budget, pods) if counts_scale(budget) else None
         except ApiError as error:
@@ -157,7 +158,9 @@ class DisruptionController(Controller):
         if kind is None:
             text = f"found no controllers for pods of {reference['kind']} {reference['name']}"
             raise ApiError(text, code=404, reason="NotFound")
-        owner = await self.context.client.get(kind, reference["name"], namespace)
+        cache = self._scaled.get(kind)
+        owner = cache.view(meta.join_key(namespace, reference["name"])) if cache else None
+        owner = owner or await self.context.client.get(kind, reference["name"], namespace)
         above = meta.controller_of(owner)
         if kind == kinds.REPLICA_SET and above is not None and above["kind"] in SCALED:
             return await self._scale(above, namespace)

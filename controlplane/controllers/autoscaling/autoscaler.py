@@ -8,6 +8,7 @@ Source: the page "Horizontal Pod Autoscaling", pkg/controller/podautoscaler, who
 from contextlib import suppress
 from typing import Any
 
+from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.autoscaling import autoscaler_limits
 from podling.controlplane.controllers.autoscaling.autoscaler_limits import History
 from podling.controlplane.controllers.autoscaling.autoscaler_metrics import (
@@ -21,7 +22,6 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     Tolerances,
 )
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
@@ -90,7 +90,7 @@ class HorizontalPodAutoscalerController:
         self._metrics = Metrics(context.client, config)
         self._autoscalers = context.informers.informer(kinds.HORIZONTAL_POD_AUTOSCALER)
         self._pods = context.informers.informer(kinds.POD)
-        self._pods.add_index(NAMESPACE_INDEX, by_namespace)
+        self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
         self._histories: dict[str, History] = {}
         self._selectors: dict[str, LabelSelector] = {}
         """Whose pods each autoscaler scales."""
@@ -237,8 +237,7 @@ class HorizontalPodAutoscalerController:
             raise report.fail("ScalingActive", "InvalidSelector", message, event) from None
         key, namespace = meta.key(report.autoscaler), meta.namespace(report.autoscaler)
         self._selectors[key] = selector
-        found = self._pods.by_index(NAMESPACE_INDEX, namespace)
-        pods = [pod for pod in found if selector.matches(meta.labels(pod))]
+        pods = indexes.selected(self._pods, namespace, selector)
         if rivals := self._selecting(namespace, pods) - {key}:
             names = " ".join(sorted({key, *rivals}))
             message = (

@@ -56,6 +56,9 @@ class PodClaimsController(Controller):
         for informer in (self._claims, self._templates):
             self.also(informer, lambda obj: self.owners.keys_by_index(USES_INDEX, meta.key(obj)))
 
+    def concerns(self, owner: Object) -> bool:
+        return "resourceClaims" in owner["spec"]
+
     async def reconcile(self, key: str) -> Result:
         pod = self.owners.get(key)
         if pod is None or not pod_state.is_active(pod):

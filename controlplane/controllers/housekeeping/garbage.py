@@ -81,7 +81,7 @@ class GarbageCollector:
 
     def observe(self, kind: Kind, informer: Informer, key: str) -> None:
         """An object of a kind has changed."""
-        for uid in sorted(self._graph.observe(kind, key, informer.get(key))):
+        for uid in sorted(self._graph.observe(kind, key, informer.view(key))):
             self._reconciler.enqueue(uid)
 
     async def _reconcile(self, uid: str) -> Result:

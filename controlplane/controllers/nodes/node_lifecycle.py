@@ -111,13 +111,13 @@ class NodeLifecycleController:
         namespace, name = meta.split_key(key)
         if namespace != LEASE_NAMESPACE:
             return
-        lease = self._leases.get(key)
+        lease = self._leases.view(key)
         if lease is not None and self._heard(name, lease) and name in self._silent:
             self._reconciler.enqueue(name)
 
     def _node_changed(self, name: str) -> None:
         """An agent that posts a status is alive, whether or not it has renewed its lease yet."""
-        node = self._nodes.get(name)
+        node = self._nodes.view(name)
         if node is not None and name in self._silent:
             if taints.ready_status(node) == "Unknown":
                 self._declared.add(name)

@@ -75,7 +75,7 @@ class TaintEvictionController:
         await self._reconciler.stop()
 
     def _node_changed(self, name: str) -> None:
-        node = self._nodes.get(name)
+        node = self._nodes.view(name)
         if node is None or not taints_of(node, NO_EXECUTE):
             self._evicting.discard(name)
             for key in self._pods.keys_by_index(NODE_INDEX, name):
@@ -88,7 +88,7 @@ class TaintEvictionController:
     def _pod_changed(self, key: str) -> None:
         if not self._evicting:
             return
-        pod = self._pods.get(key)
+        pod = self._pods.view(key)
         if pod is not None and pod_state.node_name(pod) in self._evicting:
             self._reconciler.enqueue(key)
 

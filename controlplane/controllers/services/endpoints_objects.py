@@ -125,6 +125,8 @@ class EndpointsController:
         slices = self._slices.by_index(SERVICE_INDEX, key)
         if not endpoints.is_managed(service) or not slices:
             return DONE
+        # All addresses are written each time, which costs several times as much as to read them.
+        self._reconciler.pace(key, 3 * sum(len(one.get("endpoints") or ()) for one in slices))
         planned = plan_endpoints(service, slices, found)
         if found is None:
             try:

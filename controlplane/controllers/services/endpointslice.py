@@ -4,16 +4,16 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 
+from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.expected_writes import ExpectedWrites
-from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import Ports
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
-from podling.kube.objects import generated_names, meta
+from podling.kube.objects import generated_names, label_selectors, meta
 from podling.kube.objects.errors import Invalid
 from podling.kube.objects.meta import Object
 
@@ -170,8 +170,8 @@ class EndpointSliceController:
         self._pods = context.informers.informer(kinds.POD)
         self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
         self._nodes = context.informers.informer(kinds.NODE)
-        self._services.add_index(NAMESPACE_INDEX, by_namespace)
-        self._pods.add_index(NAMESPACE_INDEX, by_namespace)
+        self._services.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
+        self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._writes = ExpectedWrites(context, kinds.ENDPOINT_SLICE)
         self._reconciler = Reconciler(
@@ -196,20 +196,13 @@ class EndpointSliceController:
         labels = meta.labels(pod).items()
         return [
             meta.key(service)
-            for service in self._services.by_index(NAMESPACE_INDEX, meta.namespace(pod))
+            for service in indexes.may_select(self._services, pod)
             if endpoints.is_managed(service) and service["spec"]["selector"].items() <= labels
         ]
 
     def _selected(self, service: Object) -> list[Object]:
-        selector = (service["spec"].get("selector") or {}).items()
-        found = []
-        for key in self._pods.keys_by_index(NAMESPACE_INDEX, meta.namespace(service)):
-            labels = self._pods.labels(key)
-            if labels is not None and selector <= labels.items():
-                pod = self._pods.get(key)
-                if pod is not None:
-                    found.append(pod)
-        return found
+        selector = label_selectors.from_map(service["spec"]["selector"])
+        return indexes.selected(self._pods, meta.namespace(service), selector)
 
     async def _reconcile(self, key: str) -> Result:
         service = self._services.get(key)
@@ -220,6 +213,7 @@ class EndpointSliceController:
         if wait := self._writes.behind(key):
             return RequeueAfter(wait)
         pods = self._selected(service) if endpoints.is_managed(service) else []
+        self._reconciler.pace(key, len(pods))
         slices = [
             one for one in self._slices.by_index(SERVICE_INDEX, key) if not meta.is_deleting(one)
         ]

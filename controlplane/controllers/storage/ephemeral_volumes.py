@@ -21,6 +21,9 @@ class EphemeralVolumeController(Controller):
         self._claims = context.informers.informer(kinds.PERSISTENT_VOLUME_CLAIM)
         self.also(self._claims, _pod_of)
 
+    def concerns(self, owner: Object) -> bool:
+        return any("ephemeral" in volume for volume in owner["spec"].get("volumes") or ())
+
     async def reconcile(self, key: str) -> Result:
         pod = self.owners.get(key)
         if pod is None or meta.is_deleting(pod):
