@@ -54,7 +54,7 @@ def weigh(body: bytes) -> int:
 
 def has_more_values(body: bytes, most: int = MAX_VALUES) -> bool:
     """Whether JSON has more than `most` values. Costs 10 ms at most, whatever is in 3 MB."""
-    if weigh(body) <= most:
+    if len(body) <= most or weigh(body) <= most:
         return False
     plain = body.replace(b"\\\\", b"").replace(b'\\"', b"")
     # Each value has two texts at most, its name and itself, and four quotation marks.

@@ -89,3 +89,18 @@ def test_an_index_added_between_reading_and_replacing_has_everything() -> None:
     cache.add_index("node", by_node)
     cache.replace(entries)
     assert cache.by_index("node", "n1") == ["default/a"]
+
+
+def test_views_are_shared_and_follow_every_kind_of_change() -> None:
+    cache, key = ObjectCache(), "default/a"
+    managed = pod("a", 1)
+    managed["metadata"]["managedFields"] = [{"manager": "test"}]
+    put(cache, managed)
+    assert cache.views([key])[0] is cache.view(key)
+    assert (cache.view(key), cache.get(key)) == (pod("a", 1), managed)
+    put(cache, pod("a", 2))
+    assert (cache.previous(key), cache.view(key)) == (pod("a", 1), pod("a", 2))
+    cache.replace({key: cache.entry(pod("a", 3))})
+    assert (cache.previous(key), cache.views([key])) == (pod("a", 2), [pod("a", 3)])
+    cache.remove(pod("a", 4))
+    assert (cache.previous(key), cache.view(key)) == (pod("a", 3), None)

@@ -8,6 +8,7 @@ from podling.aiokit.backoff import Backoff
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects.errors import Conflict
+from tests.virtual_time import in_virtual_time
 
 BACKOFF = Backoff(first=0.01, cap=0.02, rng=Random(1))
 
@@ -88,3 +89,26 @@ async def test_workers_take_different_keys_at_the_same_time() -> None:
             await together.wait()
     finally:
         await reconciler.stop()
+
+
+@pytest.mark.parametrize(("objects", "passes"), [(10, 90), (1000, 3)])
+@in_virtual_time
+async def test_a_key_with_many_objects_takes_their_changes_together(
+    objects: int, passes: int
+) -> None:
+    changes, seen = 0, []
+
+    async def reconcile(key: str) -> Result:
+        seen.append(changes)
+        reconciler.pace(key, objects)
+        return DONE
+
+    reconciler = Reconciler("paced", reconcile, BACKOFF)
+    await reconciler.start()
+    while changes < 90:
+        changes += 1
+        reconciler.enqueue("web")
+        await asyncio.sleep(0.01)
+    await asyncio.sleep(60)
+    await reconciler.stop()
+    assert (len(seen), seen[-1]) == (passes, changes)
