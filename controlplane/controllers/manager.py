@@ -51,7 +51,7 @@ from podling.controlplane.controllers.nodes.node_autoscaler import (
 from podling.controlplane.controllers.nodes.node_ipam import NodeIpamController, Range
 from podling.controlplane.controllers.nodes.node_lifecycle import NodeLifecycleController
 from podling.controlplane.controllers.nodes.taint_eviction import TaintEvictionController
-from podling.controlplane.controllers.served_kinds import ServedKinds
+from podling.controlplane.controllers.served_kinds import PERIOD, ServedKinds
 from podling.controlplane.controllers.services.endpoints_mirroring import (
     EndpointsMirroringController,
 )
@@ -105,6 +105,7 @@ class ControllerConfig:
     max_endpoints_per_slice: int = 100
     node_autoscaler: NodeAutoscalerConfig | None = None
     """None: the cluster keeps its nodes."""
+    discovery_period: float = PERIOD
     concurrent_syncs: int = 5
     """Keys that each controller works on at a time."""
 
@@ -129,7 +130,7 @@ class ControllerManager:
         self._context = context
         # A range that cannot be cut is found out at once, rather than by the first leader.
         self._range = Range(config.cluster_cidr, config.node_cidr_mask_size)
-        self._served = ServedKinds(context, kinds.STORED)
+        self._served = ServedKinds(context, kinds.STORED, config.discovery_period)
 
     async def start(self) -> None:
         """Returns at once; the informer factory itself is started by its owner."""

@@ -37,8 +37,11 @@ class ServedKinds:
 
     name = "served-kinds"
 
-    def __init__(self, context: ControllerContext, known: Iterable[Kind]) -> None:
-        """`known` are there from the beginning."""
+    def __init__(
+        self, context: ControllerContext, known: Iterable[Kind], period: float = PERIOD
+    ) -> None:
+        """`known` are there from the beginning; `period`: see PERIOD."""
+        self._period = period
         self._context = context
         self._informers = context.informers
         self._versions: dict[tuple[str, str], Kind] = {}
@@ -108,7 +111,7 @@ class ServedKinds:
         backoff = self._context.backoff()
         while True:
             try:
-                async with asyncio.timeout(PERIOD):
+                async with asyncio.timeout(self._period):
                     await self._changed.wait()
             except TimeoutError:
                 log.debug("looking whether other kinds are served")

@@ -131,6 +131,32 @@ def test_parallel_scaling_waits_for_nobody(kube: Client, kubectl: Kubectl, names
 
 
 @pytest.mark.upstream(
+    "[sig-apps] StatefulSet Basic StatefulSet functionality [StatefulSetBasic] should perform rolling updates and roll backs of template modifications [Conformance]",
+    needs="P",
+)
+def test_rolling_update_and_rollback(kube: Client, kubectl: Kubectl, namespace: str) -> None:
+    """Each goes from the highest ordinal down, and only while all pods are healthy."""
+
+    def roll_to(image: str) -> str:
+        before = kube.get(f"/api/v1/namespaces/{namespace}/pods")
+        old = revisions(before["items"])
+        hurt(kubectl, "web-1")
+        settled(kube, path, readyReplicas=2)
+        revision = set_image(kube, path, image)
+        holds(lambda: revisions(pods(kube, namespace)) == old, "none is updated beside a hurt one")
+        heal(kubectl, "web-1")
+        settled(kube, path, readyReplicas=3, currentRevision=revision)
+        assert order(kube, namespace, before, "DELETED") == ALL[::-1]
+        assert revisions(pods(kube, namespace)) == [(revision, image)] * 3
+        return revision
+
+    path = create(kube, namespace, 3)
+    first = settled(kube, path)["status"]["currentRevision"]
+    assert roll_to(OTHER_IMAGE) != first
+    assert roll_to(IMAGE) == first
+
+
+@pytest.mark.upstream(
     "[sig-apps] StatefulSet Basic StatefulSet functionality [StatefulSetBasic] should perform canary updates and phased rolling updates of template modifications [Conformance]",
     needs="P",
 )

@@ -109,6 +109,7 @@ class World:
         controllers = ControllerConfig(
             cluster_cidr=POD_NETWORK,
             node_monitor_grace_period=5 * config.heartbeat,
+            discovery_period=3 * config.heartbeat,
             root_ca=credentials.authority(),
             signing_key=TOKEN_KEY,
             service_account_key=TOKEN_KEY,

@@ -1,5 +1,6 @@
 """Nodes come when pods fit nowhere, and go when they have nothing to do."""
 
+import asyncio
 from dataclasses import replace
 from typing import Any
 
@@ -10,7 +11,10 @@ from podling.controlplane.controllers.nodes.node_fit import Host, is_unneeded
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
+from podling.simulate.cluster.scenarios import specs
+from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.objects import node, pod
+from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import CONFIG, World, running
 
 
@@ -120,3 +124,19 @@ async def test_a_node_whose_instance_is_gone_is_deleted() -> None:
         await world.make(kinds.NODE, lost)
         await world.until("node-9 is gone", lambda: world.gone(kinds.NODE, "node-9"))
         assert not await world.gone(kinds.NODE, "by-hand")
+
+
+@simulated(max_nodes=3)
+async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(user: User) -> None:
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    await user.create(kinds.POD, "full", specs.pod(cpu="4"))
+    await user.create(kinds.POD, "db", specs.pod(volumes=volumes))
+    await asyncio.sleep(30)
+    assert len(user.state.of(kinds.NODE)) == 1
+    await user.create(kinds.PERSISTENT_VOLUME_CLAIM, "data", specs.claim())
+    await user.until_condition(kinds.POD, "db", "Ready")
+    await user.delete(kinds.POD, "db")
+    await asyncio.sleep(300)
+    assert len(user.state.of(kinds.NODE)) == 2
+    await user.delete(kinds.PERSISTENT_VOLUME_CLAIM, "data")
+    await user.until_count(kinds.NODE, "", 1)

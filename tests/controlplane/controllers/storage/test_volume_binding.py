@@ -10,6 +10,9 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import errors, meta, volumes
 from podling.kube.objects.meta import Object
+from podling.simulate.cluster.scenarios import specs
+from podling.simulate.cluster.user import User
+from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import CONFIG, World, running
 
 CLAIM, VOLUME = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
@@ -184,3 +187,16 @@ async def test_an_ephemeral_volume_belongs_to_its_pod(world: World) -> None:
     assert meta.labels(claim) == {"a": "b"}
     await world.client.delete(kinds.POD, "web", "default", grace_period_seconds=0)
     await world.until("the claim is gone", lambda: world.gone(CLAIM, "web-scratch"))
+
+
+@simulated()
+async def test_a_retained_volume_is_deleted_when_its_policy_is_changed(user: User) -> None:
+    claims, volumes = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
+    await user.create(claims, "data", specs.claim(storageClassName="podling-shared"))
+    await user.until_status(claims, "data", phase="Bound")
+    name = user.state.get(claims, "data")["spec"]["volumeName"]
+    await user.change(volumes, name, persistentVolumeReclaimPolicy="Retain")
+    await user.delete(claims, "data")
+    await user.until_status(volumes, name, phase="Released")
+    await user.change(volumes, name, persistentVolumeReclaimPolicy="Delete")
+    await user.until_count(volumes, "", 0)

@@ -1,0 +1,77 @@
+"""Jobs and CronJobs in a simulated cluster."""
+
+import asyncio
+
+import pytest
+
+from podling.controlplane.controllers.batch.cronjob import SCHEDULED_AT
+from podling.kube.kinds import CRON_JOB, JOB, NODE, POD
+from podling.kube.objects import meta, timestamps
+from podling.simulate.cluster.scenarios import specs
+from podling.simulate.cluster.user import User
+from tests.controlplane.controllers.simulated import events, simulated
+
+HOUR = 3600.0
+
+
+def starts(user: User, name: str) -> list[str]:
+    """The local times that the Jobs of a CronJob are for."""
+    return [meta.annotations(job)[SCHEDULED_AT][11:] for job in user.state.of(JOB, name)]
+
+
+@simulated(epoch=timestamps.parse_time("2026-10-24T22:00:00Z"))
+async def test_a_day_on_which_the_clocks_are_set_back(user: User) -> None:
+    kept = {"successfulJobsHistoryLimit": 99, "timeZone": "Europe/Berlin"}
+    slow = specs.cron_job("0 */6 * * *", 8 * HOUR, concurrencyPolicy="Forbid", **kept)
+    await user.create(CRON_JOB, "hourly", specs.cron_job("30 * * * *", **kept))
+    await user.create(CRON_JOB, "trimmed", specs.cron_job("0 */4 * * *"))
+    await user.create(CRON_JOB, "late", slow)
+    await user.create(CRON_JOB, "punctual", slow | {"startingDeadlineSeconds": 60})
+    await asyncio.sleep(25 * HOUR - 60)
+    summer = [f"{hour:02}:30:00+02:00" for hour in range(3)]
+    assert starts(user, "hourly") == summer + [f"{hour:02}:30:00+01:00" for hour in range(2, 24)]
+    assert starts(user, "trimmed") == ["12:00:00Z", "16:00:00Z", "20:00:00Z"]
+    assert len(user.state.of(POD, "trimmed")) == 3
+    assert starts(user, "late") == ["06:00:00+01:00", "12:00:00+01:00", "18:00:00+01:00"]
+    assert starts(user, "punctual") == ["06:00:00+01:00", "18:00:00+01:00"]
+
+
+@simulated()
+async def test_of_many_missed_runs_only_the_last_is_started(user: User) -> None:
+    await user.create(CRON_JOB, "often", specs.cron_job("* * * * *", suspend=True))
+    await asyncio.sleep(2 * HOUR)
+    await user.change(CRON_JOB, "often", suspend=False)
+    await asyncio.sleep(10)
+    assert starts(user, "often") == ["02:00:00Z"]
+    assert events(user, "often", "TooManyMissedTimes")
+
+
+@pytest.mark.parametrize(("field", "off", "on"), [("suspend", True, False), ("parallelism", 0, 1)])
+@simulated()
+async def test_a_pod_that_its_job_deletes_has_not_failed(
+    user: User, field: str, off: object, on: object
+) -> None:
+    await user.create(JOB, "work", specs.job(backoffLimit=0))
+    await user.until_status(JOB, "work", ready=1)
+    await user.change(JOB, "work", **{field: off})
+    await user.until_count(POD, "work", 0)
+    await user.change(JOB, "work", **{field: on})
+    await user.until_status(JOB, "work", succeeded=1, failed=0)
+
+
+@simulated()
+async def test_a_pod_that_is_deleted_before_it_has_a_node_is_replaced(user: User) -> None:
+    await user.change(NODE, "node-1", unschedulable=True)
+    await user.create(JOB, "work", specs.job(podReplacementPolicy="Failed"))
+    await user.until_status(JOB, "work", active=1)
+    await user.delete(POD, meta.name(user.state.of(POD)[0]))
+    await user.until_status(JOB, "work", active=1, failed=1)
+
+
+@simulated()
+async def test_a_success_policy_ends_a_job_early(user: User) -> None:
+    policy = {"rules": [{"succeededCount": 2}]}
+    spec = specs.job(completionMode="Indexed", completions=9, parallelism=1, successPolicy=policy)
+    await user.create(JOB, "work", spec)
+    await user.until_condition(JOB, "work", "Complete")
+    assert user.state.get(JOB, "work")["status"]["completedIndexes"] == "0,1"
