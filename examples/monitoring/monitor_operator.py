@@ -61,7 +61,7 @@ def kubelet(node: Any) -> Iterator[Any]:
     (address,) = (a["address"] for a in node["status"]["addresses"] if a["type"] == "InternalIP")
     port = node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"]
     for path in ("/metrics", "/metrics/resource"):
-        labels = {"job": "kubelet", "node": node["metadata"]["name"]}
+        labels = {"job": "kubelet", "node": node["metadata"]["name"], "metrics_path": path}
         labels |= {"__scheme__": "https", "__metrics_path__": path}
         yield {"targets": [f"{address}:{port}"], "labels": labels}
 

@@ -1,12 +1,15 @@
 """The examples, as their first lines say to use them."""
 
+import json
+import shutil
 import subprocess
 from collections import Counter
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 
-from podling.testing.cluster import ClusterNamespace
+from podling.testing.cluster import ClusterNamespace, TestCluster
 from tests.e2e.shell import Shell
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL
 from tests.e2e.waiting import eventually, fetch
@@ -93,3 +96,31 @@ def test_an_autoscaler_follows_the_load_up_and_down(podling_namespace: ClusterNa
     assert "server-" in kubectl("top", "pods")
     kubectl("scale", "deployment/load", "--replicas=0")
     eventually(lambda: replicas() == 1, 120, lambda: kubectl("describe", "hpa", "server"))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(shutil.which("prometheus") is None, reason="prometheus is not installed")
+@pytest.mark.podling(fresh=True, replicas=1, nodes=2)
+def test_prometheus_scrapes_what_service_monitors_select(podling_cluster: TestCluster) -> None:
+    folder, kubectl = (
+        EXAMPLES / "monitoring",
+        ClusterNamespace(podling_cluster, "monitoring").kubectl,
+    )
+    kubectl("apply", "-f", str(folder / "servicemonitors.yaml"))
+    kubectl("apply", "-k", str(folder))
+    for workload in ("statefulset/prometheus", "daemonset/log-collector"):
+        kubectl("rollout", "status", workload, "--timeout=90s")
+
+    def answers(query: str) -> None:
+        path = "/api/v1/namespaces/monitoring/pods/prometheus-0:9090/proxy/api/v1/query"
+        get = ("get", "--raw", f"{path}?query={quote(query)}")
+        eventually(lambda: bool(json.loads(kubectl(*get))["data"]["result"]), 120, lambda: query)
+
+    for job, targets in {"shop": 2, "kubelet": 4, "kubernetes": 1}.items():
+        answers(f'sum(up{{job="{job}"}}) == {targets}')
+    for panel in json.loads((folder / "dashboard.json").read_text())["panels"]:
+        answers(panel["targets"][0]["expr"])
+    logs = ("exec", "daemonset/log-collector", "--", "sh", "-c", "cat /collected/*")
+    eventually(lambda: " sold " in kubectl(*logs), 60, lambda: "the shop's log to be collected")
+    kubectl("delete", "servicemonitor", "shop")
+    answers('absent(up{job="shop"})')

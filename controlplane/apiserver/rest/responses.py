@@ -58,7 +58,9 @@ class Responses:
         if body and content_type == JSON and _is_object(route, response):
             content_type, body = await self._encoded(request, body)
         response = replace(response, body=body, content_type=content_type, headers=headers)
-        if route.verb != "watch" and "gzip" in request.header("accept-encoding"):
+        # A proxied server has seen Accept-Encoding itself.
+        as_it_is = route.verb == "watch" or route.subresource == "proxy"
+        if not as_it_is and "gzip" in request.header("accept-encoding"):
             response = await self._compressed(response)
         return response
 

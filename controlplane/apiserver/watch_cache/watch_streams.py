@@ -10,6 +10,7 @@ and "Streaming lists".
 """
 
 import asyncio
+import math
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass
 from random import Random
@@ -161,9 +162,10 @@ class _WatchStream:
     async def _live(self, beginning: _Beginning, ends_at: float) -> None:
         """Wait for the end, with a bookmark now and then."""
         loop = asyncio.get_running_loop()
+        period = BOOKMARK_PERIOD if self.options.allow_watch_bookmarks else math.inf
         while (left := ends_at - loop.time()) > 0:
             try:
-                async with asyncio.timeout(min(left, BOOKMARK_PERIOD)):
+                async with asyncio.timeout(min(left, period)):
                     await beginning.watcher.over()
                 return
             except TimeoutError:

@@ -7,10 +7,17 @@ or the request or its response is lost. Each watch lags on its own, so that cach
 import asyncio
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import replace
 from enum import StrEnum
 from random import Random
 
-from podling.kube.client.transport import HttpRequest, HttpResponse, Transport, TransportError
+from podling.kube.client.transport import (
+    HttpRequest,
+    HttpResponse,
+    HttpStream,
+    Transport,
+    TransportError,
+)
 from podling.simulate.api_link import ApiLink
 from podling.simulate.traces import Trace
 
@@ -20,6 +27,8 @@ LAG = 8.0
 """Seconds that a watch lags at most."""
 OUTAGE = 25.0
 """Seconds that a partition lasts: longer than a leader's lease."""
+IDLE_WATCH = {"timeoutSeconds": "1000000", "allowWatchBookmarks": "false"}
+"""While there are no faults: renewing seventy watches would be most of what a quiet day costs."""
 KILL_CHANCE = 0.2
 """At a controller's write; divided by ten each time, so that the rare writers get their share."""
 
@@ -107,6 +116,11 @@ class FaultyLink(ApiLink):
         if fault in (Fault.LOST_RESPONSE, Fault.PARTITION):
             raise TransportError("connection reset")
         return response
+
+    async def stream(self, request: HttpRequest, *, timeout: float) -> HttpStream:
+        if not self._faults.active:
+            request = replace(request, query={**request.query, **IDLE_WATCH})
+        return await super().stream(request, timeout=timeout)
 
     def _heal(self) -> None:
         self.down = False

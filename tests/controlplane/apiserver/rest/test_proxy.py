@@ -93,6 +93,10 @@ async def answer(request: web.Request) -> web.StreamResponse:
         moved.headers.add("Set-Cookie", "a=1; Path=/")
         moved.headers.add("Set-Cookie", "b=2")
         return moved
+    if request.path == "/compressed":
+        compressed = web.json_response({"a": 1})
+        compressed.enable_compression(web.ContentCoding.gzip)
+        return compressed
     if request.path == "/page":
         return web.Response(text='<a href="/b">b</a>', content_type="text/html")
     told = [request.method, request.raw_path, (await request.read()).decode()]
@@ -189,3 +193,10 @@ async def test_a_path_without_a_slash_gets_one(proxied: aiohttp.ClientSession) -
 async def test_nobody_there(proxied: aiohttp.ClientSession) -> None:
     async with proxied.get(f"{PODS}/a:1/proxy/") as reply:
         assert (reply.status, (await reply.json())["reason"]) == (503, "ServiceUnavailable")
+
+
+async def test_a_compressed_response_is_not_compressed_again(
+    proxied: aiohttp.ClientSession,
+) -> None:
+    async with proxied.get(f"{PODS}/a/proxy/compressed") as reply:
+        assert await reply.json() == {"a": 1}
