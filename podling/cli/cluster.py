@@ -43,6 +43,13 @@ def local_cluster(layout: Layout) -> LocalCluster:
     help="Start more nodes, up to so many, while pods fit nowhere.",
 )
 @click.option(
+    "--max-pods",
+    default=110,
+    show_default=True,
+    type=click.IntRange(1, 1000),
+    help="Pods of each node. Above 253 there are addresses for 32 nodes, above 509 for 16.",
+)
+@click.option(
     "--hollow-nodes",
     type=click.IntRange(0, HOLLOW_NODES_MAX),
     help="Simulated nodes beside the real ones: their pods become Ready, but nothing runs.",
@@ -114,6 +121,7 @@ def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
         "replicas": len(cluster.replicas),
         "nodes": len(cluster.nodes),
         "max_nodes": cluster.max_nodes,
+        "max_pods": cluster.max_pods,
         "timings": cluster.timings,
         "advertise": cluster.machine.address if cluster.machine else "none",
         "name": cluster.machine.name if cluster.machine else "none",

@@ -110,6 +110,8 @@ class Cluster:
     nodes: tuple[NodeEntry, ...]
     max_nodes: int = 0
     """Nodes that the autoscaler may have, those of the beginning included; 0: none are added."""
+    max_pods: int = 110
+    """Of each node."""
     hollow_nodes: int = 0
     """Simulated nodes, all in one process."""
     scheduler_config: str = ""
@@ -135,7 +137,7 @@ class Cluster:
 
     @property
     def pod_network(self) -> str:
-        """The second quarter; each node is assigned a /24 of it."""
+        """The second quarter; each node is assigned a part of it."""
         return str(list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1])
 
     @property
@@ -147,6 +149,11 @@ class Cluster:
     def api_processes(self) -> tuple[str, ...]:
         """The processes that accept connections at `api_url`."""
         return (AGENT,) if self.machine else tuple(replica.name for replica in self.replicas)
+
+    @property
+    def node_cidr_mask_size(self) -> int:
+        """24, or less where a node's pods need more addresses."""
+        return min(24, 32 - (self.max_pods + 2).bit_length())
 
     @property
     def process_names(self) -> tuple[str, ...]:
@@ -246,6 +253,8 @@ def _check(cluster: Cluster) -> None:
         raise ValueError("there is no replica")
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
+    if cluster.max_pods < 1:
+        raise ValueError(f"max_pods cannot be {cluster.max_pods}")
     if cluster.timings not in PROFILES:
         raise ValueError(f"timings {cluster.timings!r} are none of {', '.join(sorted(PROFILES))}")
     if ipaddress.ip_network(cluster.network).prefixlen > NETWORK_PREFIX_MAX:

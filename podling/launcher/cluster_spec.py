@@ -25,6 +25,7 @@ class ClusterSpec:
     nodes: int = 3
     timings: str = "local"
     max_nodes: int = 0
+    max_pods: int = 110
     hollow_nodes: int | None = None
     """Also changes a cluster that exists; None: as many as it has."""
     scheduler_config: Path | str | None = None
@@ -51,6 +52,7 @@ def design(
     cluster = replace(
         cluster,
         max_nodes=spec.max_nodes,
+        max_pods=spec.max_pods,
         etcd_servers=spec.etcd_servers,
         shared_volumes=spec.shared_volumes or (former.shared_volumes if former else ""),
     )

@@ -319,6 +319,12 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
                 self._tell(sandbox, container.id, cri.CONTAINER_DELETED_EVENT)
         return cri.RemoveContainerResponse()
 
+    async def ContainerStatus(
+        self, request: cri.ContainerStatusRequest, context: Context
+    ) -> cri.ContainerStatusResponse:
+        _, container = await self._find(request.container_id, context)
+        return cri.ContainerStatusResponse(status=container.status)
+
     async def UpdateContainerResources(
         self, request: cri.UpdateContainerResourcesRequest, context: Context
     ) -> cri.UpdateContainerResourcesResponse:

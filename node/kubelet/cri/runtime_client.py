@@ -256,6 +256,11 @@ class RuntimeClient:
         request = cri.StartContainerRequest(container_id=container_id)
         await _checked("StartContainer", self._runtime.StartContainer(request, timeout=SLOW_CALL))
 
+    async def never_started(self, container_id: str) -> bool:
+        request = cri.ContainerStatusRequest(container_id=container_id)
+        call = self._runtime.ContainerStatus(request, timeout=self._timeout)
+        return (await _checked("ContainerStatus", call)).status.state == cri.CONTAINER_CREATED
+
     async def stop_container(self, container_id: str, grace: float) -> None:
         """SIGTERM, and SIGKILL after `grace` seconds; returns when it has ended."""
         request = cri.StopContainerRequest(container_id=container_id, timeout=math.ceil(grace))

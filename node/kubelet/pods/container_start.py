@@ -53,6 +53,8 @@ class ContainerStart:
             raise self._failed(CONFIG_ERROR, unsupported_fields.message(fields, handler))
         try:
             if self._start.replaces:
+                if not await tools.runtime.never_started(self._start.replaces):
+                    return  # An interrupted start has taken place after all.
                 await tools.runtime.remove_container(self._start.replaces)
             image = await self._pull(self._spec)
             if problem := security_context.breaks_non_root(pod, self._spec, image):

@@ -63,10 +63,9 @@ class Cgroup:
         for setting in self._files.settings(limits):
             self.write(*setting)
 
-    def join(self) -> None:
-        """Move the calling process, which has one thread, into it. Raises OSError."""
-        for directory in self._distinct:
-            _write(f"{directory}/{self._files.JOIN}", "0")
+    def open_for_joining(self) -> list[int]:
+        """A process with one thread joins by writing `0` to each descriptor. Raises OSError."""
+        return [os.open(f"{path}/{self._files.JOIN}", os.O_WRONLY) for path in self._distinct]
 
     def usage(self) -> Usage:
         """Zeros for what is not accounted for here, and if the cgroup is gone."""

@@ -1,6 +1,7 @@
 """CRI's calls about containers."""
 
 import asyncio
+import contextlib
 import logging
 import posixpath
 from collections.abc import Awaitable, Callable, Mapping
@@ -124,15 +125,16 @@ class ContainerCalls:
         )
         if self._shim.trouble:
             raise CriError("unavailable", self._shim.trouble)
+        if not sandbox.ready:
+            raise CriError("failed_precondition", f"pod sandbox {sandbox.id} is stopped")
         spec = replace(spec, resources=self.cgroups.create(sandbox, record))
         settled = self._starting[record.id] = asyncio.Event()
         try:
-            # On disk before the shim is called: an interrupted start is not taken for none.
-            self._table.files.save_container(replace(record, started=True))
             process = await _launched(self._shim.start_process(record.id, spec))
             self._table.set_process(process)
+            with contextlib.suppress(OSError):  # It runs, even if the disk is full.
+                self._table.files.save_container(record)
         finally:
-            record.started = True
             del self._starting[record.id]
             settled.set()
         return cri.StartContainerResponse()
@@ -170,6 +172,11 @@ class ContainerCalls:
         self, request: cri.ContainerStatusRequest
     ) -> cri.ContainerStatusResponse:
         record = self._table.container(request.container_id)
+        # CREATED promises that it never ran: a kubelet replaces such a container.
+        if record.id in self._starting:
+            await self._starting[record.id].wait()
+        if not record.started and self._shim.trouble:
+            raise CriError("unavailable", self._shim.trouble)
         response = cri.ContainerStatusResponse(status=self._table.status(record))
         process = self._table.process(record.id)
         if request.verbose and process is not None:

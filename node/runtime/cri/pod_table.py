@@ -4,6 +4,7 @@ Combines the records (what was requested; this process's own files) with the pro
 (what happened; the shim's). Every change of a container's state becomes an event once.
 """
 
+import contextlib
 from collections.abc import Collection
 
 from podling.aiokit.clock import WallClock
@@ -95,7 +96,8 @@ class PodTable:
 
     def stop_sandbox(self, record: SandboxRecord) -> None:
         record.ready, record.addresses = False, ()
-        self.files.save_sandbox(record)
+        with contextlib.suppress(OSError):  # A full disk. After a restart it is stopped again.
+            self.files.save_sandbox(record)
         self._emit(record.id, record.id, cri.CONTAINER_STOPPED_EVENT)
 
     def set_sandboxes(self, held: Collection[str]) -> list[str]:
@@ -148,6 +150,7 @@ class PodTable:
     def _show(self, record: ContainerRecord) -> None:
         """Publish a container's state if it changed; a short-lived one gets both events."""
         process = self._processes.get(record.id)
+        record.started |= process is not None
         state = statuses.state_of(record, process)
         before = self._shown.get(record.id, cri.CONTAINER_CREATED)
         if state == before or state not in _STATE_EVENTS:

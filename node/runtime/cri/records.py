@@ -64,7 +64,7 @@ class ContainerRecord:
     log_path: str
     """Absolute; empty: output is thrown away."""
     started: bool = False
-    """Whether its start was requested from the shim."""
+    """Whether the shim has known its process, which it records before the command runs."""
     image: ContainerImage | None = None
     """None if it sees the node's files."""
     seccomp: str = ""

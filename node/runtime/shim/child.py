@@ -109,7 +109,9 @@ def _become(
             os._exit(0)
         os.setsid()
         linux.die_with_parent()
+        cgroup = resources.prepare(plan.spec.resources)
         _isolate(plan)
+        resources.join_cgroup(cgroup, plan.spec)
         # Through /proc/self/fd, the working directory or the command could name the node's files.
         linux.close_all_but([go, status, *([calls.fileno()] if calls else [])])
         # Before the user changes: the way to the folder may be closed to the new one.
@@ -132,7 +134,6 @@ def _become(
 
 
 def _isolate(plan: ChildPlan) -> None:
-    resources.enter(plan.spec.resources)
     for number, fd in enumerate((plan.stdin, plan.stdout, plan.stderr)):
         os.dup2(fd, number)
         own = plan.spec.terminal or stat.S_ISFIFO(os.fstat(fd).st_mode)

@@ -10,12 +10,15 @@ shim is killed. There is no fsync: after a loss of power no process is left to b
 """
 
 import json
+import logging
 import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, record_from_json
+
+log = logging.getLogger(__name__)
 
 VERSION = 1
 
@@ -57,7 +60,11 @@ class ProcessFiles:
         return [self._load(path) for path in sorted(self._processes.glob("*.json"))]
 
     def save(self, record: ProcessRecord) -> None:
-        write_json(self._path(record.id), {"process": record.to_json()})
+        """A full disk must not keep containers from ending: that is how it gets free again."""
+        try:
+            write_json(self._path(record.id), {"process": record.to_json()})
+        except OSError as error:
+            log.error("process %s will not be remembered after a restart: %s", record.id, error)
 
     def delete(self, process_id: str) -> None:
         self._path(process_id).unlink(missing_ok=True)
@@ -102,8 +109,12 @@ def write_json(path: Path, values: dict[str, Any]) -> None:
     """Replace `path` in one step with `values` and this module's version; mode 0600."""
     temporary = f"{path}.new"
     fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-    with os.fdopen(fd, "wb") as file:
-        file.write(json.dumps({"version": VERSION, **values}).encode())
+    try:
+        with os.fdopen(fd, "wb") as file:
+            file.write(json.dumps({"version": VERSION, **values}).encode())
+    except OSError:
+        os.unlink(temporary)
+        raise
     os.replace(temporary, path)
 
 

@@ -7,8 +7,9 @@ import resource
 
 from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
+from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.process_files import ProcessFiles
-from podling.node.runtime.shim.protocol import Resources
+from podling.node.runtime.shim.protocol import ProcessSpec, Resources
 
 OPEN_FILES = 1024 * 1024
 
@@ -44,8 +45,8 @@ def allow_many_files() -> None:
     _set_soft_limit(resource.RLIMIT_NOFILE, OPEN_FILES)
 
 
-def enter(resources: Resources) -> None:
-    """Between fork and exec, while the node's files are in sight. Raises OSError."""
+def prepare(resources: Resources) -> list[int]:
+    """After the fork, while the node's files are in sight. Returns what `join_cgroup` needs."""
     if resources.oom_score_adj:
         # Lowering it takes CAP_SYS_RESOURCE. Without, it stays the lowest among the pods.
         with (
@@ -58,7 +59,21 @@ def enter(resources: Resources) -> None:
     if resources.user_tasks:
         tasks = _set_soft_limit(resource.RLIMIT_NPROC, resources.user_tasks)
         resource.setrlimit(resource.RLIMIT_NPROC, (tasks, tasks))
-    Cgroup(resources.cgroup).join()
+    return Cgroup(resources.cgroup).open_for_joining()
+
+
+def join_cgroup(descriptors: list[int], spec: ProcessSpec) -> None:
+    """When its root is built: under a low CPU limit, that would take seconds."""
+    for fd in descriptors:
+        os.write(fd, b"0")
+        os.close(fd)
+    if has_cgroup_namespace(spec):
+        linux.unshare(linux.CLONE_NEWCGROUP)
+
+
+def has_cgroup_namespace(spec: ProcessSpec) -> bool:
+    """Whether it sees its own cgroup as the root; a privileged container sees the node's."""
+    return bool(spec.sandbox and spec.resources.cgroup and not spec.root.privileged)
 
 
 def limit_data(pid: int, size: int) -> None:

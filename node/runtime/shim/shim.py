@@ -37,7 +37,7 @@ from podling.node.runtime.shim.reaper import Reaper
 from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
 from podling.node.runtime.shim.stdio import standard_streams
 from podling.node.runtime.shim.stdio.attachments import Attachment
-from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink
+from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink, Throttle
 from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised, decode_status
 
@@ -54,6 +54,8 @@ class ShimLimits:
     """Size at which a log is rotated here. The kubelet does it much earlier, unless it is down."""
     log_files: int = 2
     """Files kept of one container, with the current one."""
+    log_rate: int = 8 * 1024 * 1024
+    """Bytes a second that each stream of a container may add to its log."""
     exec_output_bytes: int = 16 * 1024 * 1024
     """What is kept of each output of a command run beside a container."""
     processes: int = 2000
@@ -142,6 +144,8 @@ class Shim:
         )  # fmt: skip
         self._reaper.add(process)
         self._running[process_id] = process
+        for pump in process.pumps:
+            pump.copies.append(Throttle(pump, self._limits.log_rate))
         self._starting.add(process_id)
         stat = process_table.stat(process.pid)
         record = ProcessRecord(

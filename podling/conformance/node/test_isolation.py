@@ -176,6 +176,11 @@ def resizable(**containers: Json) -> Json:
     )
 
 
+SHOW_LIMITS = """cd /sys/fs/cgroup
+if [ -e cgroup.controllers ]; then cat cpu.max memory.max
+else cat cpu/cpu.cfs_quota_us cpu/cpu.cfs_period_us memory/memory.limit_in_bytes; fi"""
+
+
 def check_resized(kube: Client, kubectl: Kubectl, path: str, **wanted: Json) -> None:
     """The node has done it, without a restart, and the containers feel it."""
 
@@ -198,8 +203,8 @@ def check_resized(kube: Client, kubectl: Kubectl, path: str, **wanted: Json) -> 
     eventually(look, "all resources as wanted", within=60)
     for name, has in wanted.items():
         if limits := has.get("limits"):
-            cgroup = [f"/sys/fs/cgroup/{file}" for file in ("cpu.max", "memory.max")]
-            quota, period, memory = kubectl("exec", "a", "-c", name, "--", "cat", *cgroup).split()
+            shown = kubectl("exec", "a", "-c", name, "--", "sh", "-c", SHOW_LIMITS)
+            quota, period, memory = shown.split()
             if "cpu" in limits:
                 assert int(quota) == max(1000, round(amount(limits["cpu"]) * int(period)))
             if "memory" in limits:

@@ -143,6 +143,7 @@ def _kubelet_config(layout: Layout, cluster: Cluster, node: NodeEntry) -> Kubele
         client_authority=layout.certificate("ca"),
         addresses=(node.address,),
         port=node.kubelet_port,
+        max_pods=cluster.max_pods,
         cluster_dns=(node.address,),
         cluster_dns_port=node.dns_port,
         api_port=_api_port(node.address),

@@ -245,6 +245,7 @@ class Managers:
     def _controller_manager(self, layout: Layout, cluster: Cluster) -> ControllerManager:
         config = ControllerConfig(
             cluster_cidr=cluster.pod_network,
+            node_cidr_mask_size=cluster.node_cidr_mask_size,
             node_monitor_grace_period=self._timings.node_monitor_grace_period,
             node_autoscaler=self._node_autoscaler(cluster),
             pod_failure_backoff=self._timings.restart_backoff,

@@ -3,13 +3,15 @@
 Runs in a forked child with a mount namespace of its own. Raises OSError.
 """
 
+import contextlib
 import errno
 import os
 import stat
 from collections.abc import Iterator
 from typing import Final
 
-from podling.node.runtime.shim import linux
+from podling.node.runtime.cgroups.cgroup import CORE, Cgroup
+from podling.node.runtime.shim import linux, resources
 from podling.node.runtime.shim.isolation import mount_plan
 from podling.node.runtime.shim.isolation.overlays import make_mount_point
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
@@ -33,7 +35,7 @@ def mount(root: str, spec: ProcessSpec, sandbox: Sandbox) -> None:
             raise OSError(errno.ENOTDIR, "must not be a symbolic link in an image", path)
         os.makedirs(root + path, exist_ok=True)
     _mount_proc(f"{root}/proc")
-    _mount_sys(f"{root}/sys", sandbox, read_only=not spec.root.privileged)
+    _mount_sys(f"{root}/sys", spec, sandbox)
     _mount_dev(f"{root}/dev", spec)
     _mount_ipc(f"{root}/dev", sandbox)
     if spec.root.privileged and "user" not in sandbox.namespaces:
@@ -56,15 +58,32 @@ def _mount_proc(target: str) -> None:
         linux.mount("proc", target, "proc", linux.MS_RESTRICTED)
 
 
-def _mount_sys(target: str, sandbox: Sandbox, *, read_only: bool) -> None:
-    if "net" not in sandbox.namespaces:
-        linux.bind("/sys", target, read_only=read_only)
-        return
-    # A sysfs lists the interfaces of the network namespace that mounted it.
-    linux.mount("sysfs", target, "sysfs", linux.MS_RESTRICTED)
-    linux.bind("/sys/fs/cgroup", f"{target}/fs/cgroup")
-    if read_only:
+def _mount_sys(target: str, spec: ProcessSpec, sandbox: Sandbox) -> None:
+    if "net" in sandbox.namespaces:
+        # A sysfs lists the interfaces of the network namespace that mounted it.
+        linux.mount("sysfs", target, "sysfs", linux.MS_RESTRICTED)
+    else:
+        linux.bind("/sys", target)
+    if resources.has_cgroup_namespace(spec):
+        # Programs find their cgroup in mountinfo. In a user namespace the node's stay, covered.
+        with contextlib.suppress(OSError):
+            linux.unmount(f"{target}/fs/cgroup", linux.MNT_DETACH)
+        _mount_cgroup(f"{target}/fs/cgroup", Cgroup(spec.resources.cgroup))
+    elif "net" in sandbox.namespaces:
+        linux.bind("/sys/fs/cgroup", f"{target}/fs/cgroup")
+    if not spec.root.privileged:
         linux.set_read_only(os.open(target, os.O_PATH), recursive=True)
+
+
+def _mount_cgroup(target: str, cgroup: Cgroup) -> None:
+    """The JVM, Go and Node.js size their heaps and thread pools by what they find there."""
+    if cgroup.unified:
+        linux.bind(cgroup.directories[CORE], target)
+        return
+    linux.mount("tmpfs", target, "tmpfs", linux.MS_RESTRICTED, "mode=755")
+    for name in cgroup.directories.keys() - {CORE}:
+        os.mkdir(f"{target}/{name}")
+        linux.bind(cgroup.directories[name], f"{target}/{name}")
 
 
 def _mount_dev(dev: str, spec: ProcessSpec) -> None:

@@ -8,6 +8,7 @@ with `F` for a full line and `P` for a piece of one that goes on in the next `P`
 same stream. Concatenating the texts, with a newline after every `F`, gives back every byte.
 """
 
+import asyncio
 import errno
 import logging
 import os
@@ -21,6 +22,10 @@ log = logging.getLogger(__name__)
 
 PIECE = 16 * 1024
 """Bytes of one log line; what is longer is cut into pieces."""
+PREFIX = 40
+"""Bytes before the text of a log line."""
+READ_COST = 16 * 1024
+"""Bytes that a small read counts for: what waits in the pipe is then read in one piece."""
 
 
 class Sink(Protocol):
@@ -46,9 +51,12 @@ class LineCutter:
         """The log lines that `data` completes, each stamped with `now`."""
         *lines, rest = (self._rest + data).split(b"\n")
         out: list[bytes] = []
-        for line in lines:
-            line = self._pieces(line, now, out)
-            out += (now, self._full, line, b"\n")
+        if lines and max(map(len, lines)) <= PIECE:
+            out += (now, self._full, (b"\n" + now + self._full).join(lines), b"\n")
+        else:
+            for line in lines:
+                line = self._pieces(line, now, out)
+                out += (now, self._full, line, b"\n")
         self._rest = self._pieces(rest, now, out)
         return b"".join(out)
 
@@ -108,7 +116,11 @@ class LogFile:
         try:
             if self._size and self._size + len(lines) > self._max_bytes:
                 self._rotate()
-            self._size += os.write(self._fd, lines)
+            if (written := os.write(self._fd, lines)) < len(lines):
+                # Half a line would swallow the first one that is written when there is room again.
+                os.ftruncate(self._fd, os.fstat(self._fd).st_size - written)
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+            self._size += written
             self._lost = False
         except OSError as error:
             # The pod must not suffer: its output is lost, and that is logged once.
@@ -240,3 +252,30 @@ class Pump:
             return True
         self.close()
         return False
+
+
+class Throttle:
+    """A sink beside a log: it holds the pump when output is too fast, so that the process blocks.
+
+    Nothing is lost. Without it `yes` would take a core that no cgroup accounts for, and fill the
+    disk between two rotations.
+    """
+
+    def __init__(self, pump: Pump, rate: int) -> None:
+        """`rate`: bytes of log a second; a second's worth may come at once."""
+        self._pump = pump
+        self._rate = rate
+        self._paid_until = 0.0
+
+    def write(self, data: bytes) -> None:
+        loop = asyncio.get_running_loop()
+        size = len(data) + PREFIX * data.count(b"\n")
+        self._paid_until = (
+            max(self._paid_until, loop.time() - 1) + max(size, READ_COST) / self._rate
+        )
+        if self._paid_until > loop.time():
+            self._pump.hold()
+            loop.call_at(self._paid_until, self._pump.release)
+
+    def end(self) -> None:
+        pass

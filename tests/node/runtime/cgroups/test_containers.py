@@ -79,6 +79,17 @@ async def test_commands_share_the_limits_of_their_container(node: Node, root: Cg
     assert greedy.exit_code == 137
 
 
+async def test_a_container_sees_its_own_cgroup_and_cannot_change_it(
+    node: Node, root: Cgroup
+) -> None:
+    if len((await node.cri.Status(cri.StatusRequest())).runtime_handlers) <= 2:
+        pytest.skip("this machine allows no mount namespaces")
+    container, _ = await run(node, root, "sleep 600", memory_limit_in_bytes=32 * MIB)
+    file = "/sys/fs/cgroup/" + ("memory.max" if root.unified else "memory/memory.limit_in_bytes")
+    script = f"echo 30M >{file}; cat {file}; cut -d: -f3 /proc/self/cgroup | uniq"
+    assert (await execute(node, container, script)).stdout == b"%d\n/\n" % (32 * MIB)
+
+
 async def test_a_memory_limit_changes_but_not_to_below_usage(node: Node, root: Cgroup) -> None:
     container, cgroup = await run(node, root, HOLD_32_MIB, memory_limit_in_bytes=64 * MIB)
     await until(lambda: cgroup.usage().working_set > 32 * MIB, "the memory to be used")
