@@ -145,7 +145,8 @@ class PodView:
         """
         for entry in pod_spec.container_statuses(self.pod):
             if entry["name"] == name and entry.get("containerID"):
-                return entry
+                only_created = "waiting" in entry.get("state", ()) and not entry.get("lastState")
+                return None if only_created else entry
         return None
 
     def _restarts_all(self, container: Container) -> bool:

@@ -201,6 +201,11 @@ def _set_mount_attributes(tree: int, flags: int, attributes: int, propagation: i
     _check(result, "mount_setattr (Linux 5.12)")
 
 
+def detach(target: str) -> None:
+    """Unmount it lazily, with the mounts below it."""
+    _check(_libc.umount2(os.fsencode(target), MNT_DETACH), "umount", target)
+
+
 def pivot_root(new_root: str) -> None:
     """Make the mount point `new_root` the root, and detach the old one (pivot_root(2), NOTES)."""
     number = _PIVOT_ROOT.get(os.uname().machine)
@@ -208,7 +213,7 @@ def pivot_root(new_root: str) -> None:
         raise OSError(38, "pivot_root is not known on this architecture")
     os.chdir(new_root)
     _check(_libc.syscall(number, b".", b"."), "pivot_root", new_root)
-    _check(_libc.umount2(b".", MNT_DETACH), "umount")
+    detach(".")
     os.chdir("/")
 
 

@@ -67,7 +67,7 @@ def _mount_sys(target: str, spec: ProcessSpec, sandbox: Sandbox) -> None:
     if resources.has_cgroup_namespace(spec):
         # Programs find their cgroup in mountinfo. In a user namespace the node's stay, covered.
         with contextlib.suppress(OSError):
-            linux.unmount(f"{target}/fs/cgroup", linux.MNT_DETACH)
+            linux.detach(f"{target}/fs/cgroup")
         _mount_cgroup(f"{target}/fs/cgroup", Cgroup(spec.resources.cgroup))
     elif "net" in sandbox.namespaces:
         linux.bind("/sys/fs/cgroup", f"{target}/fs/cgroup")

@@ -222,3 +222,9 @@ def test_a_container_that_could_not_be_created_is_held_back() -> None:
 def test_containers_older_than_the_previous_one_are_removed() -> None:
     parts = (exited(attempt=0), exited(attempt=1), exited(attempt=2), running(attempt=3))
     assert plan(view(pod(), sandbox(), *parts), NOW).remove == ["app-1", "app-0"]
+
+
+def test_a_container_that_was_removed_before_it_ever_ran_is_not_lost() -> None:
+    waiting = {"name": "app", "containerID": "x://1", "state": {"waiting": {}}, "restartCount": 0}
+    once = pod(restartPolicy="Never", status={"containerStatuses": [waiting]})
+    assert plan(view(once, sandbox()), NOW).start == [Start("app", 0)]
