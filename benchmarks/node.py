@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 
 import aiohttp
 import uvloop
-from measuring import Goal, fresh_cluster, memory, report
+from measuring import Goal, fresh_cluster, memory, patient_client, report
 
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -204,9 +204,7 @@ class Benchmark:
 
 
 async def run(cluster: TestCluster, options: argparse.Namespace) -> None:
-    transport = tls.replicas_transport(cluster.launcher.layout, cluster.launcher.load(), ADMIN)
-    client = Client(transport, user_agent="benchmark", request_timeout=PATIENCE)
-    async with TaskSet("benchmark") as tasks:
+    async with patient_client(cluster) as client, TaskSet("benchmark") as tasks:
         benchmark = Benchmark(cluster, client)
         tasks.spawn(benchmark.watcher.follow(client), name="watch")
         levels = await benchmark.levels()
@@ -219,7 +217,6 @@ async def run(cluster: TestCluster, options: argparse.Namespace) -> None:
         await benchmark.fill(options.pods, options.level, options.rate)
         await benchmark.restart()
         await benchmark.delete_all()
-    await transport.close()
 
 
 def main() -> None:
