@@ -46,6 +46,7 @@ def image() -> None:
 def pull(layout: Layout, name: str) -> None:
     """Fetch image NAME from its registry, with the login of `docker login` if there is one."""
     with _reported():
+        layout.create()
         pulled = asyncio.run(_pull(ImageStore(layout.image_store), references.parse(name)))
     click.echo(f"{references.familiar(references.parse(name))}\t{pulled.manifest.digest}")
 
@@ -58,6 +59,7 @@ def pull(layout: Layout, name: str) -> None:
 def load(layout: Layout, path: Path, name: str) -> None:
     """Add the images of PATH: an archive of `docker save`, or an OCI layout."""
     with _reported():
+        layout.create()
         for loaded in archives.load(ImageStore(layout.image_store), path, name):
             click.echo(f"{_names(loaded)}\t{loaded.manifest.digest}")
 

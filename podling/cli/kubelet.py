@@ -24,6 +24,12 @@ FIELDS = {
     "containerLogMaxSize": "container_log_max_size",
     "containerLogMonitorInterval": "container_log_monitor_interval",
     "containerRuntimeEndpoint": "container_runtime_endpoint",
+    "evictionHard": "eviction_hard",
+    "evictionMaxPodGracePeriod": "eviction_max_pod_grace_period",
+    "evictionMinimumReclaim": "eviction_minimum_reclaim",
+    "evictionPressureTransitionPeriod": "eviction_pressure_transition_period",
+    "evictionSoft": "eviction_soft",
+    "evictionSoftGracePeriod": "eviction_soft_grace_period",
     "imageGCHighThresholdPercent": "image_gc_high_threshold",
     "imageGCLowThresholdPercent": "image_gc_low_threshold",
     "imageMaximumGCAge": "image_maximum_gc_age",
@@ -72,6 +78,8 @@ def _read_config(context: click.Context, _: click.Parameter, path: Path | None) 
 
 
 def _as_flag(value: object) -> str:
+    if isinstance(value, dict):
+        value = [f"{key}={entry}" for key, entry in value.items()]
     return ",".join(map(str, value)) if isinstance(value, list) else str(value)
 
 
@@ -117,6 +125,12 @@ def _as_flag(value: object) -> str:
 @click.option("--image-maximum-gc-age", default="0s", type=duration, help="0s: any age.")
 @click.option("--shutdown-grace-period", default="30s", type=duration, help="0s: do not delay it.")
 @click.option("--shutdown-grace-period-critical-pods", default="10s", type=duration)
+@click.option("--eviction-hard", help="Such as memory.available<100Mi,nodefs.available<10%.")
+@click.option("--eviction-soft", default="")
+@click.option("--eviction-soft-grace-period", default="", help="Such as memory.available=1m30s.")
+@click.option("--eviction-minimum-reclaim", default="")
+@click.option("--eviction-max-pod-grace-period", default=0, type=click.IntRange(0))
+@click.option("--eviction-pressure-transition-period", default="5m", type=duration)
 @click.pass_obj
 def kubelet(layout: Layout, /, **flags: Any) -> None:
     """Run a kubelet in the foreground, on containerd or any other CRI runtime.

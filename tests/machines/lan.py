@@ -136,7 +136,7 @@ class Machine(Host):
 
     def apply(self, *objects: object) -> None:
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
-        self(f"echo {shlex.quote(text)} | podling kubectl apply --validate=false -f -")
+        self(f"printf %s {shlex.quote(text)} | podling kubectl apply --validate=false -f -")
 
 
 class Lan:

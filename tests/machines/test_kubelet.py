@@ -44,6 +44,7 @@ KUBELET = (
 )
 CONFIGURATION = {
     "kind": "KubeletConfiguration",
+    "evictionHard": {"memory.available": "1Mi", "imagefs.available": "0%"},
     "containerLogMaxSize": "10Ki",
     "containerLogMaxFiles": 3,
     "containerLogMonitorInterval": "1s",

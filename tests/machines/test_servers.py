@@ -65,14 +65,7 @@ def programs() -> dict[str, str]:
 def test_each_replica_and_each_service_answers(
     programs: dict[str, str], lan: Lan, level: str, own_roots: bool
 ) -> None:
-    machine = lan[1]
-    machine.root(
-        f"(cat /etc/passwd; echo me:x:{USER}:{USER}::/mnt:) >/run/passwd; "
-        "mount -B /run/passwd /etc/passwd"
-    )
-    machine("podling up --replicas 1 --nodes 1")
-    kind = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass"}
-    machine.apply({**kind, "metadata": {"name": level}, "handler": level})
+    machine = cluster(lan, level)
     for name in CLIENTS:
         *others, workload = yaml.safe_load_all((MANIFESTS / f"{name}.yaml").read_bytes())
         spec = workload["spec"]["template"]["spec"]
@@ -83,7 +76,9 @@ def test_each_replica_and_each_service_answers(
             machine(f"podling image load {name} && rm -r {name}")
         machine.apply(*others, workload)
     machine("podling kubectl run client --image=busybox -- sleep 1000")
-    eventually(lambda: all_ready(machine), 150, lambda: machine.run(STATE).stdout)
+    eventually(
+        lambda: all_ready(machine, 3 * len(CLIENTS) + 1), 150, lambda: machine.run(STATE).stdout
+    )
     for name in CLIENTS:
         check_answers(machine, name)
     events = machine("podling kubectl events")
@@ -92,12 +87,38 @@ def test_each_replica_and_each_service_answers(
     assert not machine.layout.root.exists()
 
 
-def all_ready(machine: Machine) -> bool:
+@pytest.mark.parametrize("lan", [0, USER], indirect=True)
+@pytest.mark.parametrize("level", ["sandboxed", "process"])
+@pytest.mark.usefixtures("programs")
+def test_with_own_configuration_and_hardened(lan: Lan, level: str) -> None:
+    machine = cluster(lan, level)
+    files, *pods = yaml.safe_load_all((MANIFESTS / "variants.yaml").read_bytes())
+    pods = [pod for pod in pods if level != "process" or "securityContext" not in pod["spec"]]
+    machine.apply(
+        files, *(pod | {"spec": pod["spec"] | {"runtimeClassName": level}} for pod in pods)
+    )
+    eventually(lambda: all_ready(machine, len(pods)), 90, lambda: machine.run(STATE).stdout)
+
+
+def cluster(lan: Lan, level: str) -> Machine:
+    """Of one node, with a RuntimeClass for the level; its user has a name, as real ones do."""
+    machine = lan[1]
+    machine.root(
+        f"(cat /etc/passwd; echo me:x:{USER}:{USER}::/mnt:) >/run/passwd; "
+        "mount -B /run/passwd /etc/passwd"
+    )
+    machine("podling up --replicas 1 --nodes 1")
+    kind = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass"}
+    machine.apply({**kind, "metadata": {"name": level}, "handler": level})
+    return machine
+
+
+def all_ready(machine: Machine, count: int) -> bool:
     """None may have needed a restart for it."""
     machine.run("timeout 10 podling kubectl wait pods --all --for condition=Ready")
     rows = [line.split() for line in machine("podling kubectl get pods --no-headers").splitlines()]
     assert {row[3] for row in rows} == {"0"}, machine.run(STATE).stdout
-    return [row[1] for row in rows] == ["1/1"] * (3 * len(CLIENTS) + 1)
+    return [row[1] for row in rows] == ["1/1"] * count
 
 
 def check_answers(machine: Machine, name: str) -> None:

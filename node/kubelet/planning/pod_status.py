@@ -258,3 +258,16 @@ def _ready(view: PodView, containers: Verdict) -> Verdict:
 def describe(pod: Object) -> str:
     """A pod in log lines and messages: `name_namespace(uid)`."""
     return f"{meta.name(pod)}_{meta.namespace(pod)}({meta.uid(pod)})"
+
+
+def is_urgent(before: Object, status: Object, plan: PodPlan) -> bool:
+    """Whether to write this status without delay; the steps of a starting pod can wait."""
+    if plan.waiting:
+        return True
+    if before.get("phase") != status["phase"]:
+        return bool(status["phase"] != "Pending")
+    return _verdicts(before) != _verdicts(status) and status["phase"] != "Pending"
+
+
+def _verdicts(status: Object) -> list[tuple[str, str]]:
+    return [(entry["type"], entry["status"]) for entry in status.get("conditions") or []]

@@ -7,6 +7,7 @@ which has the reason for the state `waiting`. A container is started by `contain
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from podling.kube.client.transport import TransportError
@@ -71,7 +72,11 @@ class PodActions:
                 self._tools.claims.read(pod),
             )
             sources = replace(sources, tokens=shown, certificates=issued, volumes=claimed)
-            self._tools.volumes.set_up(pod, sources, self._tools.pod_facts(()))
+            set_up = partial(self._tools.volumes.set_up, pod, sources, self._tools.pod_facts(()))
+            if claimed:  # fsGroup may have to go through any number of files.
+                await asyncio.get_running_loop().run_in_executor(None, set_up)
+            else:
+                set_up()
         except (MissingReferenceError, ApiError, TransportError) as error:
             prefix = "" if isinstance(error, VolumeError) else "MountVolume.SetUp failed: "
             self._tools.event(pod, WARNING, "FailedMount", f"{prefix}{error}")
@@ -152,6 +157,12 @@ class PodActions:
         for sandbox_id in sandbox_ids:
             await self._tools.runtime.remove_sandbox(sandbox_id)
             await self._tools.events.refresh(sandbox_id)
+
+    async def remove_volumes(self, uid: str) -> None:
+        """In a thread: an emptyDir may hold any number of files."""
+        if self._tools.volumes.exist(uid):
+            remove = partial(self._tools.volumes.tear_down, uid, only_volumes=True)
+            await asyncio.get_running_loop().run_in_executor(None, remove)
 
     async def clean_up(self, pod: Object, sandbox_ids: list[str]) -> None:
         """Remove everything that is left of a pod that is gone."""

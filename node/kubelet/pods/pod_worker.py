@@ -77,7 +77,7 @@ class PodWorker:
         self._mirror: Object | None = None
         self._eviction: Eviction | None = None
         self.finished = asyncio.Event()
-        """Set when nothing of the pod runs and nothing ever will."""
+        """Set when nothing of the pod runs or ever will, and its volumes are removed."""
         self._killing: dict[str, tuple[asyncio.Task[None], int]] = {}
         self._bringing_up: asyncio.Task[None] | None = None
         self._starting = ""
@@ -219,9 +219,7 @@ class PodWorker:
             if self._bringing_up is not None:
                 self._bringing_up.cancel()
             self._hurry_kills(view)
-        if plan.finished and not self.finished.is_set():
-            self._tools.volumes.tear_down(self.uid, only_volumes=True)
-            self.finished.set()
+        if plan.finished:
             self._objects.close()
             self._tools.admissions.release(self.uid)
         resizing = not stopping and self._resizer.is_due(view)
@@ -231,6 +229,8 @@ class PodWorker:
             return
         if plan.stop_sandboxes:
             self._ending = self._spawn(self._stop_sandboxes(plan.stop_sandboxes), "stop")
+        elif plan.finished and not self.finished.is_set():
+            self._ending = self._spawn(self._finish(), "finish")
         elif plan.finished and self._gone:
             sandboxes = [sandbox.id for sandbox in view.runtime.sandboxes]
             self._ending = self._spawn(self._clean_up(sandboxes), "clean-up")
@@ -267,7 +267,9 @@ class PodWorker:
             # Before the scheduler sees it and assigns its resources to another pod.
             self._tools.admissions.release(self.uid)
         finished = plan.finished and view.stop_reason is StopReason.DELETED
-        urgent = finished or (not meta.is_deleting(self._pod) and _is_news(before, status, plan))
+        urgent = finished or (
+            not meta.is_deleting(self._pod) and pod_status.is_urgent(before, status, plan)
+        )
         subject = self._mirror if static_pod.is_static(self._pod) else self._pod
         if subject is not None:
             self._settings.status.publish(subject, status, finished=finished, urgent=urgent)
@@ -397,6 +399,13 @@ class PodWorker:
         finally:
             self._ending = None
 
+    async def _finish(self) -> None:
+        try:
+            await self._actions.remove_volumes(self.uid)
+        finally:
+            self._ending = None
+            self.finished.set()
+
     async def _clean_up(self, sandbox_ids: list[str]) -> None:
         try:
             await self._actions.clean_up(self._pod, sandbox_ids)
@@ -444,16 +453,3 @@ class PodWorker:
     def _wake_after(self, seconds: float) -> None:
         """Schedule a turn; only the earliest one counts."""
         self._timer.schedule(asyncio.get_running_loop().time() + max(seconds, 0.0) + 0.001)
-
-
-def _is_news(before: Object, status: Object, plan: PodPlan) -> bool:
-    """Whether to write this status without delay; the steps of a starting pod can wait."""
-    if plan.waiting:
-        return True
-    if before.get("phase") != status["phase"]:
-        return bool(status["phase"] != "Pending")
-    return _verdicts(before) != _verdicts(status) and status["phase"] != "Pending"
-
-
-def _verdicts(status: Object) -> list[tuple[str, str]]:
-    return [(entry["type"], entry["status"]) for entry in status.get("conditions") or []]

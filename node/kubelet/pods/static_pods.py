@@ -48,7 +48,7 @@ class ManifestDirectory:
         for path in sorted(filter(Path.is_file, self._path.glob("[!.]*")), reverse=True):
             try:
                 self._pods[path] = parse(path.read_bytes(), self._node_name)
-            except (OSError, ValueError, yaml.YAMLError) as error:
+            except (OSError, TypeError, ValueError, RecursionError, yaml.YAMLError) as error:
                 self._warn("InvalidStaticPod", f"Could not process manifest file {path}: {error}")
                 if path in before:
                     self._pods[path] = before[path]

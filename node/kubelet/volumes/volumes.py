@@ -129,6 +129,9 @@ class Volumes:
         if doomed.exists() and node_mounts.release(directory):
             node_mounts.remove_tree(doomed)
 
+    def exist(self, uid: str) -> bool:
+        return (self._root / uid / "volumes").exists()
+
     def uids(self) -> list[str]:
         """The pods that have directories here."""
         return sorted(path.name for path in self._root.iterdir()) if self._root.is_dir() else []

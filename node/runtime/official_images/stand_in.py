@@ -113,9 +113,9 @@ class StandIn:
             target = os.path.normpath(f"/{mount.container_path.lstrip('/')}")
             named = _is_below(target, self._own) or Relocation("-", (target,)).apply(text) != text
             movable = mount.host_path not in ("", target) and target not in ("/", "/bin")
-            # Linking over the configuration, or into a volume, would write to that volume.
+            # Nothing may be written through a link: to a volume, or to the node's files.
             nested = (
-                _is_below(target, taken)
+                _is_below(target, (*taken, *self._image.links))
                 or PurePath(target) in PurePath(self._image.configuration).parents
             )
             if named and movable and not nested:

@@ -25,12 +25,12 @@ from podling.node.kubelet.kubelet import Kubelet
 
 def run(layout: Layout, flags: Flags) -> int:
     """Run until SIGTERM or SIGINT; returns the exit code. Raises LauncherError."""
-    logs.configure("kubelet")
     config, access = settings(layout, flags, system_wall_clock)
     # Each would remove the other's pods as orphans.
     lock = try_lock(config.root_directory / "kubelet.lock")
     if lock is None:
         raise SettingsError(f"--root-dir: another kubelet is using {config.root_directory}")
+    logs.configure("kubelet")
     with lock:
         return components.run_process(_serve(config, access))
 

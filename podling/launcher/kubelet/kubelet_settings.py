@@ -5,6 +5,7 @@ ROOT-DIR/pki/client-ca.crt      the cluster's authority, copied from the kubecon
 """
 
 import ipaddress
+import logging
 import math
 import socket
 from collections.abc import Mapping
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from podling.aiokit import durations
 from podling.aiokit.clock import WallClock
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig, KubeconfigError
@@ -24,9 +26,12 @@ from podling.launcher.layout import Layout
 from podling.launcher.private_files import write_private
 from podling.launcher.timings import PROFILES
 from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.eviction.thresholds import EvictionPolicy
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from podling.node.kubelet.pods.node_shutdown import ShutdownPolicy
+
+log = logging.getLogger(__name__)
 
 Flags = Mapping[str, Any]
 """By their names in `podling.cli.kubelet`, converted to their types."""
@@ -118,10 +123,38 @@ def _config(flags: Flags, server: str) -> KubeletConfig:
             flags["minimum_image_ttl_duration"] or ImagePolicy().minimum_age,
             flags["image_maximum_gc_age"] or math.inf,
         ),
+        eviction=_eviction(flags),
         shutdown=ShutdownPolicy(
             flags["shutdown_grace_period"], flags["shutdown_grace_period_critical_pods"]
         ),
     )
+
+
+def _eviction(flags: Flags) -> EvictionPolicy:
+    periods, hard = _by_signal(flags["eviction_soft_grace_period"]), flags["eviction_hard"]
+    try:
+        return EvictionPolicy(
+            hard=EvictionPolicy().hard if hard is None else _by_signal(hard),
+            soft=_by_signal(flags["eviction_soft"]),
+            soft_grace_period={signal: durations.parse(text) for signal, text in periods.items()},
+            minimum_reclaim=_by_signal(flags["eviction_minimum_reclaim"]),
+            max_pod_grace_period=flags["eviction_max_pod_grace_period"],
+            pressure_transition_period=flags["eviction_pressure_transition_period"],
+        )
+    except ValueError as error:
+        raise SettingsError(f"--eviction-*: {error}") from None
+
+
+def _by_signal(text: str) -> dict[str, str]:
+    found = _pairs(text.replace("<", "="))
+    for signal in [name for name in found if name.startswith(("imagefs.", "containerfs."))]:
+        log.warning("the eviction signal %s is not applied", signal)
+        del found[signal]
+    return found
+
+
+def _pairs(text: str) -> dict[str, str]:
+    return dict(part.partition("=")[::2] for part in text.split(",") if part)
 
 
 def _check_order(flags: Flags, lower: str, higher: str) -> None:
@@ -159,7 +192,7 @@ def _address_towards(server: str) -> str:
 
 
 def _labels(text: str) -> dict[str, str]:
-    labels = dict(part.partition("=")[::2] for part in text.split(",") if part)
+    labels = _pairs(text)
     for key, value in labels.items():
         if errors := names.qualified_name_errors(key) + names.label_value_errors(value):
             raise SettingsError(f"--node-labels: {key}={value}: {errors[0]}")

@@ -1,5 +1,6 @@
 """A registry of the tests' own."""
 
+import asyncio
 import base64
 import json
 from collections.abc import AsyncIterator
@@ -58,7 +59,14 @@ class TestRegistry:
         found = self.manifests.get(f"{name}{'@' if ':' in wanted else ':'}{wanted}")
         if found is None:
             raise web.HTTPNotFound
-        return web.Response(body=found, content_type=json.loads(found)["mediaType"])
+
+        async def in_pieces() -> AsyncIterator[bytes]:
+            """As over a real network."""
+            for start in range(0, len(found), 32):
+                yield found[start : start + 32]
+                await asyncio.sleep(0)
+
+        return web.Response(body=in_pieces(), content_type=json.loads(found)["mediaType"])
 
     async def _blob(self, request: web.Request) -> web.Response:
         self._check(request)

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import grpc
 import pytest
 
 from podling.kube import kinds
@@ -143,3 +144,11 @@ async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: N
     ready_node.runtime.exit("web", "setup")
     await until_only(ready_node, "app")
     assert ready_node.runtime.container("web", "app").config.envs[0].value == b"two\nlines"
+
+
+async def test_a_runtime_that_is_away_fails_no_liveness_probe(ready_node: Node) -> None:
+    ready_node.runtime.refuse("ExecSync", grpc.StatusCode.UNAVAILABLE, "restarting")
+    probe = {"exec": {"command": ["true"]}, "periodSeconds": 1, "failureThreshold": 1}
+    await ready_node.create(pod(container_spec(livenessProbe=probe | {"timeoutSeconds": 30})))
+    await ready_node.until(lambda: ready_node.runtime.calls["ExecSync"] > 1, "a second probe")
+    assert not ready_node.runtime.calls["StopContainer"]

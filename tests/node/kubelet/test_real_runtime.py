@@ -323,3 +323,14 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
     assert used["idle"]["containers"][0]["memory"]["workingSetBytes"] > 0
     total = sum(each["cpu"]["usageNanoCores"] for each in summary["pods"])
     assert summary["node"]["cpu"]["usageNanoCores"] >= total
+
+
+async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
+    if not real.mounts_files:
+        pytest.skip("this node has no mount namespaces")
+    spec = shell("getent hosts $(hostname) db.local >/dev/termination-log")
+    aliases = [{"ip": "127.0.0.9", "hostnames": ["db.local"]}]
+    await real.create(pod(spec, restartPolicy="Never", hostAliases=aliases))
+    ended = await real.until_pod(phase_is("Succeeded"), "its end")
+    found = state_of(ended)["terminated"]["message"].split()
+    assert found == [ended["status"]["podIP"], "web", "127.0.0.9", "db.local"]

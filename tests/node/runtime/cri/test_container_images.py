@@ -7,8 +7,9 @@ import grpc
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.images.descriptors import digest_of
 from podling.node.runtime.cri.image_calls import SUBSTITUTION
-from tests.node.images.made_images import MadeImage, image, layer, programs
+from tests.node.images.made_images import MadeImage, image, index, layer, programs
 from tests.node.images.registry import TestRegistry, serving
 from tests.node.runtime.served import Node
 
@@ -95,3 +96,13 @@ async def test_without_a_registry_a_command_runs_on_the_node(node: Node) -> None
     assert node.log() == "here\n"
     with pytest.raises(grpc.aio.AioRpcError, match=r"failed to do request.*has no command"):
         await node.run(name="other", image=spec)
+
+
+async def test_the_digest_of_an_index_names_an_image_and_moves_no_tag(
+    node: Node, registry: TestRegistry, shop: MadeImage
+) -> None:
+    name, listed = registry.push("shop:1", shop), index({"amd64": shop, "arm64": shop})
+    registry.manifests[f"shop@{digest_of(listed)}"] = listed
+    await pull(node, f"{name}@{digest_of(listed)}")
+    assert await found(node, f"{registry.address}/shop@{digest_of(listed)}") is not None
+    assert await found(node, name) is None
