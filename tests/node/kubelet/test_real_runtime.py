@@ -90,7 +90,7 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
 async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) -> None:
     ready = tmp_path / "ready"
     spec = container_spec(
-        image="python:3.12",
+        image="python",
         command=["python3", "-c"],
         args=[SERVER],
         env=[
