@@ -28,6 +28,7 @@ from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.launcher import tls
 from podling.launcher.cluster_file import shim_of
+from podling.launcher.images import ImageTable
 from podling.launcher.layout import ADMIN
 from podling.testing.cluster import TestCluster
 
@@ -44,7 +45,7 @@ def pod(name: str, level: str) -> Object:
         "runtimeClassName": f"benchmark-{level}",
         "terminationGracePeriodSeconds": 1,
         "tolerations": [{"operator": "Exists"}],
-        "containers": [{"name": "main", "image": "none", "command": ["sleep", "3600"]}],
+        "containers": [{"name": "main", "image": "sleeper:1"}],
     }
     return {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}
 
@@ -230,6 +231,7 @@ def main() -> None:
     options = parser.parse_args()
     room = max(options.pods, len(STARTED) * (options.runs + 1))
     with fresh_cluster(options.replicas, 1, max_pods=room) as cluster:
+        ImageTable(cluster.launcher.layout).add("sleeper:1", ("sleep", "3600"))
         uvloop.run(run(cluster, options))
 
 

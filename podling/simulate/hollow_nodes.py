@@ -22,9 +22,9 @@ from podling.kube.control.partitioned_informers import PartitionedInformers
 from podling.kube.objects import conditions, meta, pod_resources
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
+from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
-from podling.simulate.inprocess_channel import channel_to
 from podling.simulate.runtime import Context, MemoryRuntime
 
 NETWORK: Final = IPv4Address("240.0.0.0")

@@ -65,7 +65,7 @@ class LogDirectory:
 
     def remove_pod(self, pod: Object) -> None:
         self._remove_folder(self.of(pod))
-        self._remove_dangling_links()
+        self._remove_dangling_links(meta.name(pod)[: NAME_MAX - 4])
 
     def keep(self, uids: Container[str]) -> None:
         """Remove the logs of all pods but these."""
@@ -81,7 +81,7 @@ class LogDirectory:
             if path.is_dir():
                 path.rmdir()
 
-    def _remove_dangling_links(self) -> None:
-        for link in self._containers.glob("*.log"):
-            if not link.exists():
+    def _remove_dangling_links(self, prefix: str = "") -> None:
+        for name in os.listdir(self._containers) if self._containers.is_dir() else ():
+            if name.startswith(prefix) and not (link := self._containers / name).exists():
                 link.unlink(missing_ok=True)

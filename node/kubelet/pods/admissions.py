@@ -1,5 +1,8 @@
 """The pods that this node has taken, and whether it takes one more."""
 
+from functools import partial
+
+from podling.aiokit.shared_reads import SharedReads
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
@@ -16,6 +19,7 @@ class Admissions:
         """`node`: the informer of this node alone."""
         self._client = client
         self._node = node
+        self._classes = SharedReads[str, Object](partial(client.get, kinds.RUNTIME_CLASS))
         self._name = node_name
         self._reserved = admission.Reservations()
         self._allocations: dict[str, resize.Allocation] = {}
@@ -42,7 +46,7 @@ class Admissions:
     async def runtime_handler(self, pod: Object) -> str:
         """That of the pod's RuntimeClass; empty if it has none. Raises the client's errors."""
         name = pod["spec"].get("runtimeClassName")
-        return (await self._client.get(kinds.RUNTIME_CLASS, name))["handler"] if name else ""
+        return (await self._classes.get(name))["handler"] if name else ""
 
     def allocation(self, pod: Object) -> resize.Allocation | None:
         """The resources that its containers hold; None before admission and after release."""

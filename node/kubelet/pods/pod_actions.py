@@ -5,6 +5,7 @@ which has the reason for the state `waiting`. A container is started by `contain
 """
 
 import asyncio
+import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -46,6 +47,7 @@ class PodActions:
 
     def __init__(self, tools: NodeTools) -> None:
         self._tools = tools
+        self._handler: str | None = None
 
     async def admit(self, pod: Object) -> Rejection | None:
         """Have the node take the pod, or return why it does not."""
@@ -61,7 +63,9 @@ class PodActions:
         self, pod: Object, objects: PodObjects, tokens: PodTokens, certificates: PodCertificates
     ) -> None:
         """Make the pod's volumes show what there is now."""
-        pod = self._tools.mountable(pod)
+        with contextlib.suppress(ApiError, TransportError):  # `create_sandbox` reports it.
+            await self._runtime_handler(pod)
+        pod = self._tools.mountable(pod, self._handler or "")
         if not pod["spec"].get("volumes"):
             return
         try:
@@ -88,10 +92,11 @@ class PodActions:
         try:
             config = self._tools.sandbox_config(pod, attempt)
             self._tools.logs.make(pod)
-            handler = await self._tools.admissions.runtime_handler(pod) or facts.default_level
+            handler = await self._runtime_handler(pod) or facts.default_level
             sandbox_id = await self._tools.runtime.run_sandbox(config, handler)
             await self._tools.events.refresh(sandbox_id)
         except (RuntimeCallError, ApiError, TransportError, OSError, HostnameError) as error:
+            self._handler = None  # Its RuntimeClass may be replaced by one that works.
             message = f"Failed to create pod sandbox: {error}"
             self._tools.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError(Waiting("ContainerCreating", message)) from None
@@ -106,6 +111,11 @@ class PodActions:
             self._tools.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
         if self._tools.mountable(pod, handler) is not pod:
             self._tools.event(pod, NORMAL, "ServiceAccountNotMounted", NO_TOKEN)
+
+    async def _runtime_handler(self, pod: Object) -> str:
+        if self._handler is None:
+            self._handler = await self._tools.admissions.runtime_handler(pod)
+        return self._handler
 
     async def kill(
         self,

@@ -32,8 +32,9 @@ OWNED = frozenset(
 )  # fmt: skip
 """Fields of a pod's status that the kubelet writes; of the conditions, those it computes."""
 
-UNHURRIED = 0.2
-"""Seconds that a status which says only "being made" waits for a better one."""
+UNHURRIED, UNHURRIED_MAX = 0.2, 5.0
+"""Seconds that a status which says only "being made" waits for a better one: so long for each pod
+that has such a status, because a busy node must not get busier by reporting every step."""
 WORKERS = 8
 """Writes under way at a time."""
 
@@ -62,6 +63,7 @@ class StatusManager:
     def __init__(self, client: Client, rng: Random) -> None:
         self._client = client
         self._reports: dict[str, _Report] = {}
+        self._unhurried: set[str] = set()
         self._reconciler = Reconciler(
             "status", self._report, Backoff(first=0.05, cap=5.0, rng=rng), WORKERS
         )
@@ -92,7 +94,9 @@ class StatusManager:
         if urgent:
             self._reconciler.enqueue(uid)
         else:
-            self._reconciler.enqueue_after(uid, UNHURRIED)
+            self._unhurried.add(uid)
+            delay = min(UNHURRIED * len(self._unhurried), UNHURRIED_MAX)
+            self._reconciler.enqueue_after(uid, delay)
 
     def newest(self, pod: Object) -> Object:
         """`pod`, or a later state of it that a write of ours was answered with."""
@@ -104,6 +108,7 @@ class StatusManager:
         self._reports.pop(uid, None)
 
     async def _report(self, uid: str) -> Result:
+        self._unhurried.discard(uid)
         report = self._reports.get(uid)
         if report is None or report.deleted:
             return DONE

@@ -9,6 +9,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable
 from random import Random
 from typing import Final
 
+from podling.aiokit.shared_reads import SharedReads
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client, ObjectList
@@ -54,6 +55,7 @@ class ObjectSource:
         self._rng = rng
         self._reads = asyncio.Semaphore(READS)
         self._turns = turns
+        self._shared = SharedReads(self._fetch)
         self._followed: dict[Key, _Followed] = {}
         self._tasks = TaskSet(self.name)
 
@@ -66,6 +68,9 @@ class ObjectSource:
 
     async def get(self, key: Key) -> list[Object]:
         """The objects as they are now, none if there are none. Raises the client's errors."""
+        return await self._shared.get(key)
+
+    async def _fetch(self, key: Key) -> list[Object]:
         kind, namespace, name = key
         async with self._reads:
             if not name:

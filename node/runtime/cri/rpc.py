@@ -7,7 +7,7 @@ the method table is read off the functions themselves. What is not in it answers
 import asyncio
 import inspect
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
 import grpc
@@ -28,40 +28,51 @@ CANCELLABLE = frozenset({"ExecSync"})
 that dies while it starts a container must not leave a half-started one."""
 
 
-def runtime_service(
-    calls: Iterable[Callable[..., Awaitable[object]]],
-    events: EventStream,
-    tasks: TaskSet,
-) -> grpc.GenericRpcHandler:
-    handlers = _unary(calls, tasks)
+class Servicer:
+    """Both of CRI's services. Each call becomes an attribute, as generated servicers have it."""
 
-    async def get_container_events(
-        request: cri.GetEventsRequest,
-        context: "grpc.aio.ServicerContext[Any, Any]",
-    ) -> AsyncIterator[cri.ContainerEventResponse]:
-        subscription = events.subscribe()
+    def __init__(self, events: EventStream, tasks: TaskSet) -> None:
+        self._events = events
+        self._tasks = tasks
+
+    def runtime_service(self, calls: Iterable[Call]) -> grpc.GenericRpcHandler:
+        handlers = self._unary(calls)
+        handlers["GetContainerEvents"] = grpc.unary_stream_rpc_method_handler(
+            self.GetContainerEvents,
+            request_deserializer=cri.GetEventsRequest.FromString,
+            response_serializer=cri.ContainerEventResponse.SerializeToString,
+        )
+        return _service("runtime.v1.RuntimeService", handlers)
+
+    def image_service(self, calls: Iterable[Call]) -> grpc.GenericRpcHandler:
+        return _service("runtime.v1.ImageService", self._unary(calls))
+
+    async def GetContainerEvents(
+        self, request: cri.GetEventsRequest, context: "grpc.aio.ServicerContext[Any, Any]"
+    ) -> None:
+        subscription = self._events.subscribe()
         try:
             # Lets the reader know that it is subscribed, before anything happens.
             await context.send_initial_metadata(())
             while (event := await subscription.next()) is not None:
-                yield event
+                await context.write(event)
         except CriError as error:
             await _abort(context, error)
         finally:
             subscription.close()
 
-    handlers["GetContainerEvents"] = grpc.unary_stream_rpc_method_handler(
-        get_container_events,
-        request_deserializer=cri.GetEventsRequest.FromString,
-        response_serializer=cri.ContainerEventResponse.SerializeToString,
-    )
-    return _service("runtime.v1.RuntimeService", handlers)
-
-
-def image_service(
-    calls: Iterable[Callable[..., Awaitable[object]]], tasks: TaskSet
-) -> grpc.GenericRpcHandler:
-    return _service("runtime.v1.ImageService", _unary(calls, tasks))
+    def _unary(self, calls: Iterable[Call]) -> dict[str, "grpc.RpcMethodHandler[Any, Any]"]:
+        handlers: dict[str, grpc.RpcMethodHandler[Any, Any]] = {}
+        for call in calls:
+            signature, method = inspect.signature(call), _guarded(call, self._tasks)
+            request_type: type[Message] = signature.parameters["request"].annotation
+            setattr(self, call.__name__, method)
+            handlers[call.__name__] = grpc.unary_unary_rpc_method_handler(
+                method,
+                request_deserializer=request_type.FromString,
+                response_serializer=signature.return_annotation.SerializeToString,
+            )
+        return handlers
 
 
 def _service(
@@ -69,21 +80,6 @@ def _service(
 ) -> grpc.GenericRpcHandler:
     service: grpc.GenericRpcHandler = grpc.method_handlers_generic_handler(name, handlers)
     return service
-
-
-def _unary(
-    calls: Iterable[Callable[..., Awaitable[object]]], tasks: TaskSet
-) -> dict[str, "grpc.RpcMethodHandler[Any, Any]"]:
-    handlers: dict[str, grpc.RpcMethodHandler[Any, Any]] = {}
-    for call in calls:
-        signature = inspect.signature(call)
-        request_type: type[Message] = signature.parameters["request"].annotation
-        handlers[call.__name__] = grpc.unary_unary_rpc_method_handler(
-            _guarded(call, tasks),
-            request_deserializer=request_type.FromString,
-            response_serializer=signature.return_annotation.SerializeToString,
-        )
-    return handlers
 
 
 def _guarded(call: Call, tasks: TaskSet) -> Callable[..., Awaitable[Any]]:

@@ -85,6 +85,8 @@ class RuntimeServer:
         self._shim = ShimClient(config.shim_socket, rng, self._snapshot, self._table.set_process)
         self._streaming = StreamingServer(ids)
         self._tasks = TaskSet("runtime")
+        self.servicer = rpc.Servicer(self._events, self._tasks)
+        """For a client in this process; it has its methods after `start`."""
         self._remover: ThreadPoolExecutor | None = None
         self._server: grpc.aio.Server | None = None
 
@@ -153,8 +155,8 @@ class RuntimeServer:
         )
         server.add_generic_rpc_handlers(
             (
-                rpc.runtime_service(calls, self._events, self._tasks),
-                rpc.image_service(ImageCalls(table, images, store).unary(), self._tasks),
+                self.servicer.runtime_service(calls),
+                self.servicer.image_service(ImageCalls(table, images, store).unary()),
             )
         )
         return server

@@ -25,6 +25,7 @@ from podling.launcher.layout import Layout
 from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES
+from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
@@ -59,8 +60,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     listeners = SharedListeners(layout.socket(fork_client.NAME))
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
+    runtime = _runtime(layout, node)
     kubelet = Kubelet(
-        _kubelet_config(layout, cluster, node),
+        _kubelet_config(layout, cluster, node, runtime),
         client,
         informers,
         system_wall_clock,
@@ -71,7 +73,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     )
     parts: list[Component] = [
         LoopLag(metrics),
-        _runtime(layout, node),
+        runtime,
         informers,
         kubelet,
         PowerSignal(kubelet.shutdown),
@@ -127,12 +129,14 @@ def _search_path() -> str:
     return os.pathsep.join([own, os.environ.get("PATH", os.defpath)])
 
 
-def _kubelet_config(layout: Layout, cluster: Cluster, node: NodeEntry) -> KubeletConfig:
+def _kubelet_config(
+    layout: Layout, cluster: Cluster, node: NodeEntry, runtime: RuntimeServer
+) -> KubeletConfig:
     timings = PROFILES[cluster.timings]
     return KubeletConfig(
         node_name=node.name,
         provider_id=f"{ThisMachine.name}://{node.name}",
-        runtime_socket=str(layout.socket(f"{node.name}-cri")),
+        runtime_socket=channel_to(runtime.servicer),
         root_directory=layout.data(node.name) / "kubelet",
         static_pod_path=layout.data(node.name) / "manifests",
         volume_directory=layout.volumes,

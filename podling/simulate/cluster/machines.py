@@ -17,10 +17,10 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.api_server import MemoryApiServer, report_death
 from podling.simulate.hollow_nodes import HollowNodesConfig, kubelet_configs
-from podling.simulate.inprocess_channel import channel_to
 from podling.simulate.runtime import MemoryRuntime
 
 RUNS_FOR = "simulate.podling.io/seconds"

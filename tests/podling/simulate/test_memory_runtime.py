@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
+from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.cri.runtime_client import RuntimeClient
-from podling.simulate.inprocess_channel import channel_to
 from podling.simulate.runtime import MemoryRuntime
 from tests.contract.container_runtime import RuntimeContract
 

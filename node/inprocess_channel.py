@@ -1,11 +1,12 @@
 """A gRPC channel to a servicer of the same process: no socket, no thread, nothing encoded.
 
 It has what generated stubs need for calls with one request, and so works on virtual time.
-Messages are handed over, not copied, and deadlines are not enforced.
+Messages are handed over, not copied. Through a socket, a kubelet's calls to the runtime beside it
+take a third of the CPU time that they need to start a pod.
 """
 
 import asyncio
-from collections.abc import Awaitable
+import logging
 from dataclasses import dataclass
 from typing import Any, NoReturn, Self, cast
 
@@ -13,6 +14,8 @@ import grpc
 import grpc.aio
 
 from podling.aiokit.tasks import TaskSet
+
+log = logging.getLogger(__name__)
 
 
 def channel_to(servicer: object) -> grpc.aio.Channel:
@@ -39,6 +42,11 @@ class _Channel:
             return await getattr(self.servicer, path.rpartition("/")[2])(request, context)
         except NotImplementedError as error:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, str(error))
+        except grpc.aio.AioRpcError:
+            raise
+        except Exception as error:  # As a server does.
+            log.exception("%s failed", path)
+            await context.abort(grpc.StatusCode.UNKNOWN, repr(error))
 
 
 @dataclass(slots=True)
@@ -46,8 +54,13 @@ class _UnaryMethod:
     channel: _Channel
     path: str
 
-    def __call__(self, request: object, **_options: Any) -> Awaitable[Any]:
-        return self.channel.call(self.path, request, _Context())
+    async def __call__(self, request: object, **options: Any) -> Any:
+        context = _Context()
+        try:
+            async with asyncio.timeout(options.get("timeout")):
+                return await self.channel.call(self.path, request, context)
+        except TimeoutError:
+            await context.abort(grpc.StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded")
 
 
 @dataclass(slots=True)
