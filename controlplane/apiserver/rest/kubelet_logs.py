@@ -124,7 +124,10 @@ class KubeletLogs:
             raise OSError("the client of node agents is not running")
         try:
             async with asyncio.timeout(ANSWER_SECONDS):
-                response = await self._session.get(self._url(address) + path, params=dict(query))
+                # A node could send us, with our certificate, to any path of the API.
+                response = await self._session.get(
+                    self._url(address) + path, params=dict(query), allow_redirects=False
+                )
         except TimeoutError:
             text = f"{address.host}:{address.port} did not answer within {ANSWER_SECONDS:g} s"
             raise OSError(text) from None

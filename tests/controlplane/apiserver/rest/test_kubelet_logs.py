@@ -1,6 +1,8 @@
 import asyncio
 
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
 from podling.controlplane.apiserver.rest import kubelet_logs
 from podling.controlplane.apiserver.rest.kubelet_logs import KubeletLogs
@@ -28,5 +30,23 @@ async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_
                 async with logs.open(address, "/containerLogs/default/web/web", {}):
                     pass
             await asyncio.wait_for(gone.wait(), 15)
+    finally:
+        await logs.stop()
+
+
+async def test_a_node_cannot_redirect_the_api_server() -> None:
+    async def redirect(request: web.BaseRequest) -> web.Response:
+        return web.Response(
+            status=200 if request.path == "/secrets" else 307, headers={"Location": "/secrets"}
+        )
+
+    logs = KubeletLogs(None)
+    await logs.start()
+    try:
+        async with (
+            RawTestServer(redirect) as node,
+            logs.open(NodeAddress("node-1", node.host, node.port), "/containerLogs", {}) as answer,
+        ):
+            assert answer.status == 307
     finally:
         await logs.stop()
