@@ -139,8 +139,9 @@ def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
 @click.command()
 @directory
 @click.option("--purge", is_flag=True, help="Also remove all its data, certificates and logs.")
+@click.option("--keep-volumes", is_flag=True, help="With --purge: but for what is in volumes.")
 @click.pass_obj
-def down(layout: Layout, purge: bool) -> None:
+def down(layout: Layout, purge: bool, keep_volumes: bool) -> None:
     """Stop every process of the cluster. Its objects are kept for the next `up`."""
-    local_cluster(layout).down(purge=purge)
+    local_cluster(layout).down(purge=purge, keep_volumes=keep_volumes)
     click.echo("the cluster is down")

@@ -15,7 +15,7 @@ from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.layout import Layout
 from podling.launcher.machines import diagnosis, membership, upgrades
-from podling.launcher.waiting import Deadline
+from podling.launcher.private_files import write_private
 from podling.node.runtime.shim import protocol
 
 SYSTEMD_RUNS = Path("/run/systemd/system")
@@ -51,9 +51,7 @@ def install(layout: Layout, unit: str) -> None:
     launcher = local_cluster(layout)
     launcher.down(purge=False)
     _run(*systemctl, "restart", path.name)
-    Deadline(TIMEOUT).wait_for(
-        lambda: launcher.pid(supervision.NAME), lambda: f"{path.name} to run"
-    )
+    write_private(layout.service, shlex.join([*systemctl, "start", path.name]))
     launcher.up(ClusterSpec(), TIMEOUT)
     click.echo(f"{path.name} runs, and starts at boot")
 
@@ -81,12 +79,17 @@ def supervise(layout: Layout) -> None:
 @directory
 @click.option("--plan", is_flag=True, help="Only show the order, and what each step would break.")
 @click.option("--force", is_flag=True, help="Restart whatever the plan has against it.")
+@click.option("--certificates", is_flag=True, help="Keep the version; only load new certificates.")
 @click.pass_obj
-def upgrade(layout: Layout, plan: bool, force: bool) -> None:
+def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None:
     """Restart this machine with the version of Podling that is installed now; its pods go on."""
     launcher = local_cluster(layout)
     cluster = launcher.load()
     me = membership.entry(cluster)
+    if certificates:
+        launcher.restart(TIMEOUT, pods=False, new_code=False)
+        click.echo(f"{me.name} runs with its new certificates")
+        return
     release = upgrades.Release(__version__, protocol.VERSION)
     states = diagnosis.observe(layout, cluster)
     if plan:
@@ -97,7 +100,7 @@ def upgrade(layout: Layout, plan: bool, force: bool) -> None:
     if step.obstacles and not force:
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas go on'}")
-    launcher.restart(TIMEOUT, pods=step.restarts_pods)
+    launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
     click.echo(f"{me.name} runs {__version__}")
 
 

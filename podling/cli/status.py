@@ -9,6 +9,7 @@ import click
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory
 from podling.launcher import cluster_file
+from podling.launcher.backups import schedule
 from podling.launcher.cluster_file import HOLLOW_NODES
 from podling.launcher.layout import Layout
 from podling.launcher.machines import diagnosis
@@ -34,6 +35,8 @@ def status(layout: Layout, output: str) -> None:
             f"nothing is wrong; the API survives the loss of {spare} of its {replicas} machine(s)"
         )
         text = "\n".join([text, "", *_machines(machines), "", *(problems or [well])])
+    elif schedule.is_overdue(layout, system_wall_clock()):
+        text += "\n\nscheduled backups are overdue; see the log of the first replica's store"
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
 
 

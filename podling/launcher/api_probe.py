@@ -30,6 +30,8 @@ class ApiProbe:
     """Asks as the cluster's administrator."""
 
     tls: ssl.SSLContext
+    source: str = ""
+    """The address to connect from; empty: as the routes have it."""
 
     @classmethod
     def of(cls, layout: Layout) -> "ApiProbe":
@@ -50,7 +52,7 @@ class ApiProbe:
 
     def asking(self, timeout: float) -> "Asking":
         """For several questions, each to be answered in `timeout` seconds."""
-        return Asking(self.tls, timeout)
+        return Asking(self.tls, timeout, self.source)
 
     def get_json(self, address: str, port: int, path: str, timeout: float) -> Any:
         return json.loads(self.get(address, port, path, timeout))
@@ -63,7 +65,8 @@ class Asking:
     is asked every few milliseconds whether it has started has none to spare.
     """
 
-    def __init__(self, tls: ssl.SSLContext, timeout: float) -> None:
+    def __init__(self, tls: ssl.SSLContext, timeout: float, source: str = "") -> None:
+        self._source = (source, 0) if source else None
         self._tls = tls
         self._timeout = timeout
         self._connections: dict[tuple[str, int], http.client.HTTPSConnection] = {}
@@ -84,7 +87,7 @@ class Asking:
         connection = self._connections.get((address, port))
         if connection is None:
             connection = http.client.HTTPSConnection(
-                address, port, timeout=self._timeout, context=self._tls
+                address, port, timeout=self._timeout, context=self._tls, source_address=self._source
             )
             self._connections[address, port] = connection
         try:

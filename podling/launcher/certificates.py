@@ -25,8 +25,8 @@ from podling.launcher.private_files import write_private
 LIFETIME = datetime.timedelta(days=3650)
 P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 """Of the curve SECP256R1 (FIPS 186-4, section D.1.2.3)."""
-BACKDATE = datetime.timedelta(minutes=5)
-"""A peer's clock may be a little behind."""
+BACKDATE = datetime.timedelta(days=1)
+"""A peer's clock may be behind, or ours ahead by a time zone until it is set."""
 
 
 class CredentialsError(LauncherError):
@@ -190,6 +190,8 @@ class Authority:
         if missing := set(_alternative_names(subject)) - set(_named(found)):
             names = ", ".join(sorted(str(name.value) for name in missing))
             raise ValueError(f"it does not name {names}")
+        if found.not_valid_before_utc.timestamp() > self._clock():
+            raise ValueError(f"it begins on {found.not_valid_before_utc:%Y-%m-%d}")
         if found.not_valid_after_utc.timestamp() <= self._clock():
             raise ValueError(f"it ended on {found.not_valid_after_utc:%Y-%m-%d}")
 
@@ -203,6 +205,12 @@ def signing_request(key: Path) -> str:
         raise CredentialsError(f"{key} is not an elliptic-curve key: remove it")
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(Subject(key.stem)))
     return builder.sign(private, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()
+
+
+def key_id(request: str) -> str:
+    """The subject key identifier of the key in a CSR, in hexadecimal. Raises ValueError."""
+    key = x509.load_pem_x509_csr(request.encode()).public_key()
+    return x509.SubjectKeyIdentifier.from_public_key(key).digest.hex()
 
 
 def validity(certificate: Path) -> tuple[float, float]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from podling.aiokit import ids
+from podling.kube.objects import own_volumes
 from podling.launcher import addresses, cluster_file
 from podling.launcher.cluster_file import Cluster
 from podling.launcher.errors import LauncherError
@@ -58,7 +59,6 @@ def design(
     )
     with contextlib.ExitStack() as undo:
         undo.enter_context(listener)
-        membership.check_shared_volumes(cluster)
         if spec.advertise:
             machine = _first_machine(spec, ids.random_uuid(), ids.random_u64())
             membership.validate(machine)
@@ -74,6 +74,8 @@ def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
     for name, source in zip(ETCD_FILES, sources, strict=True):
         if source is not None:
             write_private(layout.pki / name, source.read_bytes(), durable=True)
+    if spec.shared_volumes:
+        Path(spec.shared_volumes, own_volumes.SHARED).mkdir(exist_ok=True)
     if cluster.machine is not None:
         first = _first_machine(spec, cluster.machine.uid, cluster.replicas[0].member_id)
         roster.save(Roster(cluster.cluster_id, (first,)), layout)

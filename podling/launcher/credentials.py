@@ -101,7 +101,7 @@ def _check_unexpired(certificate: Path, clock: WallClock) -> None:
     except (OSError, ValueError) as error:
         raise CredentialsError(
             f"{certificate} cannot be used ({error}): remove this machine from the cluster, run "
-            "`podling down --purge`, and join again"
+            "`podling down --purge --keep-volumes`, and join again"
         ) from None
 
 

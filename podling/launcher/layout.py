@@ -63,6 +63,11 @@ class Layout:
         return self.root / "machines.json"
 
     @property
+    def service(self) -> Path:
+        """The command that starts the service of `podling install`."""
+        return self.root / "service"
+
+    @property
     def backups(self) -> Path:
         return self.root / "backups"
 
@@ -136,6 +141,10 @@ class Layout:
             yield f"{OPEN_FILES}/{folder}/{path.name}"
         finally:
             os.close(folder)
+
+    def has_data(self) -> bool:
+        """Whether a replica or a node has left some; volumes do not count."""
+        return any(each != self.volumes for each in (self.root / "data").iterdir())
 
     def create(self) -> None:
         """Make the folders, readable by their owner only; raises DirectoryError."""

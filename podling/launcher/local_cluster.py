@@ -134,28 +134,32 @@ class LocalCluster:
         """Start one process of a cluster that is up; returns its pid."""
         return self._fork.start(name)
 
-    def down(self, *, purge: bool) -> None:
+    def down(self, *, purge: bool, keep_volumes: bool = False) -> None:
         """Stop every process, pods first; `purge` then forgets everything the cluster knew."""
         if not (self.layout.root / "run").exists():
             return
         with self.one_at_a_time(Deadline(DOWN_SECONDS)):
             self.stop([supervision.NAME])
             self._stop_in_order(self.running())
+            self.stop([fork_client.NAME])
             self._sweep()
             self._reap_fork_server()
             if purge:
                 self._say(f"removing {self.layout.root}")
-                self._purge()
+                self._purge(keep_volumes=keep_volumes)
 
-    def restart(self, timeout: float, *, pods: bool) -> None:
-        """Start every process again, from the code and certificates that are on disk by now.
+    def restart(self, timeout: float, *, pods: bool, new_code: bool) -> None:
+        """Start every process again, with the certificates that are on disk by now.
 
-        Shims, and with them the pods, only if `pods`.
+        Shims, and with them the pods, only if `pods`; the fork server, which has imported the
+        code that they run, only for `new_code`.
         """
         deadline = Deadline(timeout)
         with self.one_at_a_time(deadline):
             names = self.load().process_names
             self._stop_in_order([n for n in names if pods or not n.endswith(SHIM_SUFFIX)])
+            if new_code:
+                self.stop([fork_client.NAME])
         self.up(ClusterSpec(), deadline.remaining)
 
     def _stop_in_order(self, running: Sequence[str]) -> None:
@@ -168,7 +172,6 @@ class LocalCluster:
         # One by one: what a store leads it can give up only while most others still agree.
         for name in stores:
             self.stop([name])
-        self.stop([fork_client.NAME])
 
     def running(self) -> list[str]:
         """The cluster's processes, found without `cluster.yaml`, which may be damaged."""
@@ -190,6 +193,8 @@ class LocalCluster:
 
     def _defer_to_supervisor(self, deadline: Deadline) -> None:
         """If there is one, it starts the fork server: all processes then belong to its service."""
+        if self.pid(supervision.NAME) is None and supervision.start_service(self.layout):
+            deadline.wait_for(lambda: self.pid(supervision.NAME), lambda: "the service to start")
         deadline.wait_for(
             lambda: (
                 self.pid(supervision.NAME) in (None, os.getppid()) or self.pid(fork_client.NAME)
@@ -200,7 +205,7 @@ class LocalCluster:
     def _load_or_design(self, spec: ClusterSpec) -> tuple[Cluster, socket.socket | None]:
         if self.layout.cluster_file.exists():
             return self.load(), None
-        if any((self.layout.root / "data").iterdir()):
+        if self.layout.has_data():
             raise ClusterError(
                 f"{self.layout.cluster_file} is missing, but {self.layout.root / 'data'} has a "
                 f"cluster's data, which no other can use: {cluster_file.REMEDY}"
@@ -387,12 +392,13 @@ class LocalCluster:
             if not node_mounts.release(pod):
                 raise ClusterError(f"a volume below {pod} is still mounted: unmount it first")
 
-    def _purge(self) -> None:
+    def _purge(self, *, keep_volumes: bool) -> None:
         root = self.layout.root
-        for name in ("data", "images", "logs", "pki"):
-            node_mounts.remove_tree(root / name)
+        data = set(root.glob("data/*")) - {self.layout.volumes} if keep_volumes else {root / "data"}
+        for folder in (*data, root / "images", root / "logs", root / "pki"):
+            node_mounts.remove_tree(folder)
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
-        files += [self.layout.backup_schedule, self.layout.cluster_file]
+        files += [self.layout.backup_schedule, self.layout.service, self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):
             file.unlink(missing_ok=True)
         # Last and in one step, because the lock is there, and another `up` may be waiting for it.

@@ -5,6 +5,7 @@ own: with whatever version is installed by then, and inside the unit's cgroup.
 """
 
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -25,6 +26,7 @@ UNIT = """\
 Description=Podling
 Wants=network-online.target
 After=network-online.target time-sync.target remote-fs.target
+ConditionPathExists={cluster_file}
 
 [Service]
 ExecStart={podling} supervise
@@ -67,10 +69,16 @@ def supervise(layout: Layout) -> None:
         signal.sigtimedwait((), interval)
 
 
+def start_service(layout: Layout) -> bool:
+    """Start the service that `podling install` made, if there is one; whether that worked."""
+    return layout.service.exists() and not subprocess.call(shlex.split(layout.service.read_text()))
+
+
 def unit(layout: Layout, *, user: bool) -> str:
     """The text of a systemd service; `user`: for a user's own service manager."""
     return UNIT.format(
         podling=" ".join(_quoted(word).replace("$", "$$") for word in command(layout)),
+        cluster_file=str(layout.cluster_file).replace("%", "%%"),
         path=_quoted(f"PATH={os.environ.get('PATH', os.defpath)}"),
         target="default.target" if user else "multi-user.target",
     )

@@ -3,13 +3,18 @@
 import ssl
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 
+import msgspec
 import pytest
 
+from podling import __version__
 from podling.aiokit.clock import system_wall_clock
+from podling.launcher import certificates, credentials
 from podling.launcher.addresses import AGENT_PORT
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.machines import joining, roster
+from podling.launcher.machines.messages import JoinRequest
 from podling.launcher.machines.roster import MachineError
 from podling.launcher.machines.tokens import Token
 from podling.launcher.waiting import Deadline
@@ -58,6 +63,7 @@ NAT = (
         (f"{JOIN} --advertise 192.168.77.1", "not an address of this machine"),
         (f"iptables -A INPUT -p tcp --dport 2380 -j REJECT; {JOIN}", "port 2380 of this machine"),
         (f"iptables -A OUTPUT -p tcp --dport 10250 -j REJECT; {JOIN}", "port 10250 of vm1"),
+        (f"iptables -A INPUT -s 192.168.77.2 -j REJECT; {JOIN}", "vm2 cannot connect"),
         (f"{NAT}; {JOIN}", "without NAT"),
         (f"mkdir -p other/data/replica-1; {JOIN} --dir other", "the data of another cluster"),
         pytest.param(JOIN.replace("77.1", "77.99"), "TCP port 6445 is open", marks=slow),
@@ -118,11 +124,32 @@ def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:
             two[2].call(probe.send, method, two[1].address, AGENT_PORT, path, b"{}", 30)
 
 
+def test_a_token_does_not_give_the_identity_of_another_machine(
+    two: Lan, token: str, tmp_path: Path
+) -> None:
+    victim, csr = (
+        roster.load(two[1].layout).named("vm2"),
+        certificates.signing_request(tmp_path / "key"),
+    )
+    requests = dict.fromkeys(credentials.machine_identities(victim), csr)
+    body = msgspec.json.encode(JoinRequest(token, victim, __version__, requests))
+    with pytest.raises(ProbeError, match="not signed with the key of vm2"):
+        two[2].call(
+            ApiProbe.of(two[2].layout).send,
+            "POST",
+            two[1].address,
+            AGENT_PORT,
+            "/v1/join",
+            body,
+            30,
+        )
+
+
 def test_a_machine_that_is_removed_stops_and_its_token_is_spent(
     two: Lan, newcomer: Machine
 ) -> None:
     join = two[1]("podling token create --nodes-only").strip()
-    newcomer(join)
+    newcomer(f"ip address add 192.168.77.33/24 dev eth0; {join} --advertise 192.168.77.33")
 
     two[1]("podling machine remove vm3")
 
@@ -130,5 +157,5 @@ def test_a_machine_that_is_removed_stops_and_its_token_is_spent(
     eventually(lambda: ".podling" not in newcomer.run(processes).stdout, 90, lambda: "vm3 to stop")
     assert "was removed" in newcomer.refuses("podling up")
     assert "node-vm3" not in two[1]("podling kubectl get nodes")
-    newcomer("podling down --purge")
+    newcomer("rm -r .podling/cluster.yaml .podling/data")  # it keeps its key
     assert "used up" in newcomer.refuses(join)

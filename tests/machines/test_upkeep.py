@@ -106,3 +106,39 @@ def test_replicas_share_a_real_etcd(lan: Lan) -> None:
     second("podling kubectl create configmap kept")
 
     assert "kept" in lan[9](f"etcdctl --endpoints {url} get /registry/configmaps/default/kept")
+
+
+def test_the_survivor_of_a_lost_quorum_begins_again_with_its_data(lan: Lan) -> None:
+    survivor, lost = lan.cluster("both")
+    lost("podling kubectl create configmap last")
+    lost.power_off()
+    survivor("mkdir -p .podling/data/volumes/kept")
+    assert "no quorum" in survivor.refuses("podling backup saved")
+
+    survivor("podling down && podling backup saved && podling down --purge --keep-volumes")
+    survivor(f"podling up --advertise {survivor.address} --restore saved")
+
+    survivor("podling kubectl get configmap last")
+    assert (survivor.layout.volumes / "kept").exists()
+
+
+def test_shared_volumes_are_in_the_folder_that_all_must_mount(lan: Lan) -> None:
+    first = lan[1]
+    join = join_line(
+        first(f"mkdir nfs; podling up --advertise {first.address} --shared-volumes nfs")
+    )
+    assert "mount it here" in lan[2].refuses(f"mkdir nfs; {join}")
+    spec = {
+        "storageClassName": "podling-shared",
+        "accessModes": ["ReadWriteMany"],
+        "resources": {"requests": {"storage": "1Mi"}},
+    }
+    first.apply(
+        {
+            "apiVersion": "v1",
+            "kind": "PersistentVolumeClaim",
+            "metadata": {"name": "c"},
+            "spec": spec,
+        }
+    )
+    eventually(lambda: any(first.home.glob("nfs/*/pvc-*")), 60, lambda: "the volume")

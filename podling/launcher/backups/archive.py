@@ -8,6 +8,7 @@
 What is in volumes is not part of it, nor are pulled images.
 """
 
+import asyncio
 import contextlib
 import dataclasses
 import gzip
@@ -20,14 +21,21 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
+import grpc.aio
+
 from podling.aiokit import ids
+from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
+from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
+from podling.controlplane.store.offline import replay
 from podling.controlplane.store.offline import restore as store_restore
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
+from podling.controlplane.wal.errors import DataDirectoryError
 from podling.launcher import cluster_file, cluster_spec
-from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_file import Cluster, store_of
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
+from podling.launcher.forking import process_lock
 from podling.launcher.layout import Layout
 from podling.launcher.machines.administration import check_administers
 from podling.launcher.private_files import replacing, write_private
@@ -47,7 +55,7 @@ class BackupError(LauncherError):
 
 
 def save(layout: Layout, path: Path) -> None:
-    """Write a backup of a running cluster, whole or not at all. Raises LauncherError."""
+    """Write a backup, whole or not at all. Raises LauncherError."""
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
     if cluster.etcd_servers:
@@ -65,16 +73,34 @@ def save(layout: Layout, path: Path) -> None:
 
 
 def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
-    why = ""
-    for replica in cluster.replicas:
-        with layout.reach(replica.etcd_socket) as socket:
-            endpoint = snapshot_download.Endpoint(f"unix:{quote(socket)}", secure=False)
-            try:
-                snapshot_download.save(OsDisk(), endpoint, path, SNAPSHOT_SECONDS)
-                return
-            except (snapshot_download.DownloadError, OfflineError) as error:
-                why = str(error)
-    raise BackupError(f"no store of this machine gave a snapshot ({why}); see: podling status")
+    """From a store that has a quorum, or else from the files of stores that are all stopped."""
+    running = [r for r in cluster.replicas if process_lock.holder(layout.lock(store_of(r.name)))]
+    try:
+        if not running:
+            replay.save(OsDisk(), (layout.data(each.name) for each in cluster.replicas), path)
+            return
+        for replica in running:
+            with layout.reach(replica.etcd_socket) as socket:
+                endpoint = snapshot_download.Endpoint(f"unix:{quote(socket)}", secure=False)
+                if asyncio.run(_has_quorum(endpoint.address)):
+                    snapshot_download.save(OsDisk(), endpoint, path, SNAPSHOT_SECONDS)
+                    return
+    except (OfflineError, DataDirectoryError) as error:
+        raise BackupError(f"cannot read the store: {error}") from None
+    raise BackupError(
+        "there is no quorum, so this machine's data may be out of date; to save them all the "
+        "same, run `podling down` first"
+    )
+
+
+async def _has_quorum(address: str) -> bool:
+    """By a linearizable read, after which the member has all that was acknowledged."""
+    async with grpc.aio.insecure_channel(address) as channel:
+        try:
+            await KVStub(channel).Range(RangeRequest(key=b"/"), timeout=SNAPSHOT_SECONDS)
+        except grpc.aio.AioRpcError:
+            return False
+    return True
 
 
 def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
@@ -83,10 +109,10 @@ def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
     It has a new cluster id, so that no member of the old one can be taken for one of its own.
     Raises LauncherError.
     """
-    if layout.cluster_file.exists() or any((layout.root / "data").iterdir()):
+    if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
             f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
-            "with: podling down --purge"
+            "with: podling down --purge --keep-volumes"
         )
     if spec.etcd_servers:
         raise BackupError("a backup cannot be restored into an etcd: leave out --etcd-servers")

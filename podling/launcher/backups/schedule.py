@@ -62,6 +62,15 @@ def load(layout: Layout) -> Schedule | None:
     return Schedule(**json.loads(path.read_bytes())) if path.exists() else None
 
 
+def is_overdue(layout: Layout, now: float) -> bool:
+    """Whether there is a schedule that is not being kept."""
+    try:
+        schedule = load(layout)
+    except (OSError, TypeError, ValueError):
+        return True
+    return schedule is not None and now > schedule.last + schedule.every + 5 * RETRY
+
+
 class ScheduledBackups:
     """Component. It never touches the folder of the backups, which may be a mount that hangs."""
 

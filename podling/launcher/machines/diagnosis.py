@@ -45,9 +45,9 @@ def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
 def _report(probe: ApiProbe, machine: Machine) -> Report | None:
     try:
         answer = probe.get(machine.address, AGENT_PORT, "/v1/report?links", ASK_SECONDS)
-    except ProbeError:
+        return msgspec.json.decode(answer, type=Report)
+    except (ProbeError, msgspec.DecodeError):
         return None
-    return msgspec.json.decode(answer, type=Report)
 
 
 def problems(states: list[MachineState], now: float) -> Iterator[str]:
@@ -57,6 +57,7 @@ def problems(states: list[MachineState], now: float) -> Iterator[str]:
     if not served:
         replicas = sum(each.machine.has_replica for each in states)
         yield f"no API server has a quorum: {replicas // 2 + 1} of {replicas} replicas must meet"
+        yield "if they are lost for good: `podling down` and `podling backup` here, then restore it"
     for state in states:
         name, report = state.machine.name, state.report
         if report is None:
@@ -70,9 +71,7 @@ def problems(states: list[MachineState], now: float) -> Iterator[str]:
         elif served and state.machine.has_node and state.ready != "True":
             node = state.machine.node_name
             yield f"{node} is not Ready; see: podling kubectl describe node {node}"
-        if report.certificates_expire - now < EXPIRY_WARNING:
-            when = timestamps.format_time(report.certificates_expire)
-            yield f"the certificates of {name} expire at {when}; see logs/machine.log there"
+        yield from _neglected(name, report, now)
         for other, link in report.links.items():
             if link.error and other in reports:
                 yield f"{name} cannot reach {other} ({link.error}): check routes and firewalls"
@@ -80,3 +79,11 @@ def problems(states: list[MachineState], now: float) -> Iterator[str]:
                 yield f"the clock of {other} is {link.clock_offset:.0f} s ahead of {name}: set both"
     if len({report.version for report in reports.values()}) > 1:
         yield "the machines run different versions; see: podling upgrade --plan"
+
+
+def _neglected(name: str, report: Report, now: float) -> Iterator[str]:
+    if report.certificates_expire - now < EXPIRY_WARNING:
+        when = timestamps.format_time(report.certificates_expire)
+        yield f"the certificates of {name} expire at {when}; see logs/machine.log there"
+    if report.backup_overdue:
+        yield f"scheduled backups fail on {name}; see the log of its store"

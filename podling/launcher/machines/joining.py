@@ -13,7 +13,6 @@ from http import HTTPStatus
 import msgspec
 
 from podling import __version__
-from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
 from podling.launcher import addresses, certificates, cluster_file, credentials
 from podling.launcher.addresses import AGENT_PORT
@@ -55,26 +54,27 @@ def join(
     server, source = _route(spec.server)
     say(f"contacting {server}")
     hello = _hello(server, spec.token, clock)
-    probe = ApiProbe(ssl.create_default_context(cadata=hello.authority))
-    uid_file = layout.pki / "machine-uid"
-    uid = uid_file.read_text() if uid_file.exists() else ids.random_uuid()
+    uid = certificates.key_id(certificates.signing_request(layout.key(cluster_file.AGENT)))
     machine = Machine(spec.name, spec.advertise or source, uid, spec.role)
     membership.validate(machine)
     request = JoinRequest(str(spec.token), machine, __version__)
 
     say("checking token, ports, MTU and addresses")
-    _check_mtu(probe, server)
+    probe = ApiProbe(ssl.create_default_context(cadata=hello.authority), machine.address)
     with membership.listening(machine, store=hello.has_store):
+        _check_mtu(probe, server)
         offer = _request(probe, server, "/v1/preflight", request, deadline, say)
     settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}")
     cluster = membership.on_machine(settings, machine, joined=True)
     membership.check_shared_volumes(cluster)
     addresses.listen(cluster).close()
     for other in offer.roster.without(machine).machines:
-        _check_path(probe, cluster, other, say)
+        if other.name in offer.running:
+            _check_path(probe, cluster, other)
+        else:
+            say(f"warning: {other.name} is down, so the way to it was not checked")
 
     say(f"joining as {machine.name} at {machine.address}")
-    write_private(uid_file, uid)
     signing_requests = {
         name: certificates.signing_request(layout.key(name))
         for name in credentials.machine_identities(machine)
@@ -89,7 +89,7 @@ def join(
 
 
 def _check_unused(layout: Layout, token: Token) -> None:
-    if not layout.cluster_file.exists() and not any((layout.root / "data").iterdir()):
+    if not layout.cluster_file.exists() and not layout.has_data():
         return
     authority = layout.certificate("ca")
     if authority.exists() and tokens.pin(authority.read_bytes()) == token.pin:
@@ -136,20 +136,15 @@ def _hello(server: str, token: Token, clock: WallClock) -> Hello:
     return hello
 
 
-def _check_path(
-    probe: ApiProbe, cluster: Cluster, other: Machine, say: Callable[[str], None]
-) -> None:
+def _check_path(probe: ApiProbe, cluster: Cluster, other: Machine) -> None:
     """From here to a machine of the cluster."""
     ports = other.ports(store=bool(cluster.stores))
-    if not _is_open(other.address, AGENT_PORT):
-        say(f"warning: {other.name} ({other.address}) is down, or cannot be reached from here")
-    elif closed := [str(port) for port in ports if not _is_open(other.address, port)]:
+    if closed := [str(port) for port in ports if not _is_open(other.address, port)]:
         raise MachineError(
             f"cannot connect to TCP port {', '.join(closed)} of {other.name} ({other.address}): "
             "open it in the firewall, or run `podling up` there"
         )
-    else:
-        _check_mtu(probe, other.address)
+    _check_mtu(probe, other.address)
 
 
 def _check_mtu(probe: ApiProbe, address: str) -> None:

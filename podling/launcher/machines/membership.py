@@ -93,19 +93,22 @@ def entry(cluster: Cluster) -> MachineEntry:
 
 def check_shared_volumes(cluster: Cluster) -> None:
     """Raises MachineError."""
-    if cluster.shared_volumes and not Path(cluster.shared_volumes).is_dir():
+    if cluster.shared_volumes and not Path(cluster.shared_volumes, own_volumes.SHARED).is_dir():
         raise MachineError(
             f"the cluster keeps shared volumes in {cluster.shared_volumes}: mount it here, too"
         )
 
 
 def link_shared_volumes(layout: Layout, cluster: Cluster) -> None:
-    """Put the folder that all machines mount where the shared class has its volumes."""
-    check_shared_volumes(cluster)
+    """Put the folder that all machines mount where the shared class has its volumes.
+
+    The link is to a folder inside the mount: while that is not mounted it dangles, and no pod
+    writes to the local disk instead.
+    """
     link = layout.volumes / own_volumes.SHARED
     if cluster.shared_volumes and not link.is_symlink():
         link.parent.mkdir(exist_ok=True)
-        link.symlink_to(cluster.shared_volumes)
+        link.symlink_to(Path(cluster.shared_volumes, own_volumes.SHARED))
 
 
 def check_not_removed(layout: Layout, me: MachineEntry) -> None:

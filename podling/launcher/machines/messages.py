@@ -6,6 +6,7 @@
     POST   /v1/join            a token          JoinRequest -> Offer, with credentials
     GET    /v1/report          a machine        Report; with `?links`, they are tried
     POST   /v1/certificates    a machine        CSRs by identity -> its renewed certificates
+    POST   /v1/dial            administrators   Machine -> those of its ports that are closed
     DELETE /v1/machines/NAME   administrators
     PUT    /v1/volumes         administrators   a volume's `csi`: make its folder; DELETE removes it
 
@@ -48,6 +49,8 @@ class Offer:
     roster: Roster
     files: dict[str, str] = field(default_factory=dict, repr=False)
     """For the folder `pki`, by name."""
+    running: tuple[str, ...] = ()
+    """The machines that have reached the new one: it must reach them, too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +80,7 @@ class Report:
     links: dict[str, Link] = field(default_factory=dict)
     certificates_expire: float = 0.0
     """Seconds since the epoch."""
+    backup_overdue: bool = False
 
 
 def version_skew(ours: str, theirs: str) -> int:

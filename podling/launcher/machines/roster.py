@@ -37,7 +37,8 @@ class Machine:
     name: str
     address: str
     uid: str
-    """Distinguishes it from an earlier machine of the same name."""
+    """Distinguishes it from an earlier machine of the same name. For one that joined, the hash of
+    its agent's key: only that machine can repeat the join."""
     role: str = "both"
     member_id: int = 0
     """Of its member of the store; 0 if it has none."""

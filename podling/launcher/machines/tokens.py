@@ -109,3 +109,7 @@ class Grant:
         if len(self.used_by) >= self.uses:
             raise MachineError(f"the token is used up; {REMEDY}")
         return replace(self, used_by=(*self.used_by, use))
+
+    def closed_to(self, machine: Machine) -> Self:
+        """After the machine was removed: its use still counts, and cannot be repeated."""
+        return replace(self, used_by=tuple(use.removesuffix(machine.uid) for use in self.used_by))

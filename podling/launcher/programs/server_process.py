@@ -33,7 +33,6 @@ from podling.controlplane.apiserver.rest.kubelet_logs import KubeletClientFiles
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
-from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.strategies import StrategyConfig
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
@@ -52,12 +51,12 @@ from podling.kube.encoding.protobuf_encoder import has_message
 from podling.launcher import credentials
 from podling.launcher.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import ETCD_FILES, Layout
+from podling.launcher.layout import Layout
 from podling.launcher.machines import roster
 from podling.launcher.machines.agent.remote_volumes import RemoteVolumes
 from podling.launcher.programs import cluster_report
+from podling.launcher.programs.external_etcd import ExternalEtcd
 from podling.launcher.storage_socket.storage_client import StorageClient
-from podling.launcher.store import member_urls
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES
 
@@ -101,11 +100,7 @@ def _storage(
 ) -> StorageClient | EtcdStorage:
     if not cluster.etcd_servers:
         return StorageClient(str(layout.socket(store_of(name))), ids.system_rng(), stop.fail)
-    addresses = [url.address for url in member_urls.parse("etcd_servers", cluster.etcd_servers)]
-    files = (layout.pki / each for each in ETCD_FILES)
-    authority, certificate, key = (file.read_bytes() if file.exists() else None for file in files)
-    secure = "https:" in cluster.etcd_servers
-    return EtcdStorage(EtcdConfig(addresses, secure, authority, certificate, key))
+    return ExternalEtcd(layout, cluster.etcd_servers)
 
 
 def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:

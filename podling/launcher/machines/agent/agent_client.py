@@ -1,11 +1,18 @@
 """Calls the agents of other machines, from a process of the cluster."""
 
+from typing import TypeVar
+
 import aiohttp
+import msgspec
 
 from podling.launcher import tls
 from podling.launcher.addresses import AGENT_PORT
 from podling.launcher.layout import Layout
 from podling.launcher.machines.roster import Machine
+
+T = TypeVar("T")
+
+ANSWER_MAX = 64 * 1024
 
 
 class AgentError(OSError):
@@ -15,7 +22,7 @@ class AgentError(OSError):
 def session(layout: Layout, identity: str) -> aiohttp.ClientSession:
     """Shows the certificate of `identity`; the caller closes it."""
     connector = aiohttp.TCPConnector(ssl=tls.client_context(layout, identity))
-    return aiohttp.ClientSession(connector=connector)
+    return aiohttp.ClientSession(connector=connector, auto_decompress=False)
 
 
 async def call(
@@ -24,16 +31,26 @@ async def call(
     request: str,
     body: object = None,
     *,
+    answer: type[T],
     timeout: float,
-) -> bytes:
-    """The answer to a `request` such as `GET /v1/hello` (see `messages`). Raises AgentError."""
+) -> T:
+    """The answer to a `request` such as `GET /v1/hello` (see `messages`). Raises AgentError.
+
+    The other machine is not trusted: it may neither redirect our certificate nor fill our memory.
+    """
     method, path = request.split()
     url, limit = f"https://{machine.address}:{AGENT_PORT}{path}", aiohttp.ClientTimeout(timeout)
     try:
-        async with session.request(method, url, json=body, timeout=limit) as response:
-            if not response.ok:
-                raise AgentError(f"machine {machine.name}: {(await response.json())['message']}")
-            return await response.read()
-    except (aiohttp.ClientError, TimeoutError) as error:
+        async with session.request(
+            method, url, json=body, timeout=limit, allow_redirects=False
+        ) as response:
+            if not 0 < (response.content_length or 0) <= ANSWER_MAX:
+                raise AgentError(f"machine {machine.name}: its answer has no usable length")
+            content = await response.read()
+        if not response.ok:
+            refusal = msgspec.json.decode(content, type=dict[str, str])
+            raise AgentError(f"machine {machine.name}: {refusal.get('message')}")
+        return msgspec.json.decode(content, type=answer)
+    except (aiohttp.ClientError, msgspec.DecodeError, TimeoutError) as error:
         why = getattr(error, "strerror", "") or str(error) or "timed out"
         raise AgentError(f"machine {machine.name} does not answer: {why}") from None

@@ -18,7 +18,7 @@ from podling.launcher.layout import Layout
 from podling.launcher.machines.agent.registrar import Registrar
 from podling.launcher.machines.agent.reporter import Reporter
 from podling.launcher.machines.messages import JoinRequest
-from podling.launcher.machines.roster import MachineError, TryAgain
+from podling.launcher.machines.roster import Machine, MachineError, TryAgain
 
 BODY_MAX = 64 * 1024
 IDLE_SECONDS = 30.0
@@ -47,6 +47,7 @@ class AgentServer:
                 web.post("/v1/{step:preflight|join}", self._join),
                 web.get("/v1/report", self._report),
                 web.post("/v1/certificates", self._renew),
+                web.post("/v1/dial", self._dial),
                 web.delete("/v1/machines/{name}", self._remove),
                 web.put("/v1/volumes", self._volume),
                 web.delete("/v1/volumes", self._volume),
@@ -100,6 +101,11 @@ class AgentServer:
             if MACHINE_UID + machine.uid in groups:
                 return _json(self._registrar.sign(machine, requests))
         raise MachineError("this machine was removed from the cluster")
+
+    async def _dial(self, request: web.Request) -> web.Response:
+        _authorize(request, MASTERS)
+        other = msgspec.json.decode(await request.read(), type=Machine)
+        return _json(await self._reporter.closed_ports(other))
 
     async def _remove(self, request: web.Request) -> web.Response:
         _authorize(request, MASTERS)

@@ -5,7 +5,6 @@ does: the pods keep running. Replicas take turns, and only while all of them ser
 """
 
 import asyncio
-import json
 import logging
 
 import aiohttp
@@ -71,7 +70,7 @@ class Lifecycle:
             age = (self._clock() - issued) / (expires - issued)
             if is_due(age, me, monitor.roster.replicas, monitor.serving) and await self._renew(me):
                 log.info("renewed the certificates; restarting to use them")
-                await self._command("upgrade", "--force")
+                await self._command("upgrade", "--certificates")
             await asyncio.sleep(INTERVAL)
         log.error("this machine was removed from the cluster; stopping it")
         await self._command("down")
@@ -90,12 +89,13 @@ class Lifecycle:
                     signer,
                     "POST /v1/certificates",
                     requests,
+                    answer=dict[str, str],
                     timeout=REQUEST_SECONDS,
                 )
             except agent_client.AgentError as error:
                 log.warning("cannot renew the certificates: %s", error)
                 continue
-            for name, text in json.loads(answer).items():
+            for name, text in answer.items():
                 write_private(layout.pki / name, text, durable=True)
             return True
         return False

@@ -7,9 +7,10 @@ removed.
 
 import asyncio
 import contextlib
+import itertools
 import logging
 from collections.abc import Callable, Mapping
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 from podling import __version__
 from podling.aiokit.clock import WallClock
@@ -20,10 +21,11 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
-from podling.launcher import credentials
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.layout import Layout
+from podling.launcher import certificates, credentials
+from podling.launcher.cluster_file import AGENT, Cluster
+from podling.launcher.layout import ADMIN, Layout
 from podling.launcher.machines import membership, tokens
+from podling.launcher.machines.agent import agent_client
 from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
 from podling.launcher.machines.agent.store_members import StoreMembers
 from podling.launcher.machines.messages import JoinRequest, Offer, version_skew
@@ -40,7 +42,7 @@ from podling.launcher.machines.tokens import Grant, Token
 log = logging.getLogger(__name__)
 
 INTERVAL = 0.5
-DIAL_SECONDS = 4.0
+DIAL_SECONDS = 8.0
 RBAC = "rbac.authorization.k8s.io"
 ROLE: Object = {
     "metadata": {"name": credentials.MACHINES},
@@ -95,21 +97,38 @@ class Registrar:
         """Whether the machine could join; it listens on its ports meanwhile."""
         machine = request.machine
         current = await self._check(request, caller)
-        ports = machine.ports(store=self._store is not None)
-        reached = await asyncio.gather(*(_is_open(machine.address, port) for port in ports))
-        if closed := [
-            str(port) for port, is_open in zip(ports, reached, strict=True) if not is_open
-        ]:
+        others = current.without(machine).machines
+        answered = await asyncio.gather(*(self._dial_from(each, machine) for each in others))
+        running = tuple(each.name for each in itertools.compress(others, answered))
+        return Offer(self._layout.cluster_file.read_text(), current, running=running)
+
+    async def _dial_from(self, other: Machine, machine: Machine) -> bool:
+        """False if `other` is down."""
+        try:
+            async with agent_client.session(self._layout, ADMIN) as session:
+                closed = await agent_client.call(
+                    session,
+                    other,
+                    "POST /v1/dial",
+                    asdict(machine),
+                    answer=list[int],
+                    timeout=DIAL_SECONDS,
+                )
+        except agent_client.AgentError:
+            return False
+        if closed:
             raise MachineError(
-                f"the cluster cannot connect to TCP port {', '.join(closed)} of this machine "
-                f"({machine.address}): open it in the firewall"
+                f"{other.name} cannot connect to TCP port {', '.join(map(str, closed))} of this "
+                f"machine ({machine.address}): open it in the firewall"
             )
-        return Offer(self._layout.cluster_file.read_text(), current)
+        return True
 
     async def join(self, request: JoinRequest, caller: str) -> Offer:
         machine = replace(request.machine, member_id=0)
         await self._check(request, caller)
         files = self.sign(machine, request.signing_requests)
+        if certificates.key_id(request.signing_requests[AGENT]) != machine.uid:
+            raise MachineError(f"the request is not signed with the key of {machine.name}")
         await self._client.update(kinds.SECRET, await self._used_token(request))
         current = await self._edit(lambda roster: roster.with_machine(machine))
         if machine.has_replica:
@@ -118,7 +137,7 @@ class Registrar:
             try:
                 member = replace(machine, member_id=await self._store.add_learner(machine))
             except MachineError:
-                await self.remove(machine.name)
+                await self._forget(machine)
                 raise
             current = await self._edit(lambda roster: roster.with_machine(member))
         log.info("%s at %s has joined (%s)", machine.name, machine.address, machine.role)
@@ -137,11 +156,20 @@ class Registrar:
 
     async def remove(self, name: str) -> None:
         machine = (await self.current()).named(name)
+        selector = f"type={tokens.SECRET_TYPE}"
+        for secret in (
+            await self._client.list(kinds.SECRET, NAMESPACE, field_selector=selector)
+        ).items:
+            closed = Grant.of(secret).closed_to(machine).to_secret()
+            await self._client.update(kinds.SECRET, closed | {"metadata": secret["metadata"]})
+        await self._forget(machine)
+        log.info("%s was removed", name)
+
+    async def _forget(self, machine: Machine) -> None:
         if self._store is not None:
             await self._store.remove(machine)
         await self._delete_objects(machine)
         await self._edit(lambda roster: roster.without(machine))
-        log.info("%s was removed", name)
 
     async def current(self) -> Roster:
         return Roster.of(await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE))
@@ -217,8 +245,6 @@ class Registrar:
         with contextlib.suppress(ValueError):
             if Roster.of(stored).cluster_id == ours.cluster_id:
                 return
-            if self._store is None:
-                raise MachineError("--etcd-servers hold another cluster: use `podling join`")
             for former in Roster.of(stored).machines:
                 if former.name not in {each.name for each in ours.machines}:
                     await self._delete_objects(former)
@@ -230,13 +256,3 @@ class Registrar:
         await self._client.raw("DELETE", kinds.POD.path(NAMESPACE), query=mirrors)
         with contextlib.suppress(NotFound):
             await self._client.delete(kinds.NODE, machine.node_name)
-
-
-async def _is_open(address: str, port: int) -> bool:
-    try:
-        async with asyncio.timeout(DIAL_SECONDS):
-            _, writer = await asyncio.open_connection(address, port)
-    except OSError:
-        return False
-    writer.close()
-    return True

@@ -44,4 +44,6 @@ class RemoteVolumes(VolumeFolders):
 
     async def _call(self, machine: Machine, method: str, csi: Object) -> None:
         async with agent_client.session(self._layout, ADMIN) as session:
-            await agent_client.call(session, machine, f"{method} /v1/volumes", csi, timeout=TIMEOUT)
+            await agent_client.call(
+                session, machine, f"{method} /v1/volumes", csi, answer=object, timeout=TIMEOUT
+            )

@@ -4,11 +4,11 @@ import asyncio
 from dataclasses import dataclass
 
 import aiohttp
-import msgspec
 
 from podling import __version__
 from podling.aiokit.clock import WallClock
 from podling.launcher import certificates
+from podling.launcher.backups import schedule
 from podling.launcher.cluster_file import AGENT, Cluster
 from podling.launcher.forking import process_lock
 from podling.launcher.layout import Layout
@@ -21,6 +21,7 @@ from podling.launcher.machines.roster import Machine
 from podling.node.runtime.shim import protocol
 
 LINK_SECONDS = 2.0
+DIAL_SECONDS = 4.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,18 +50,33 @@ class Reporter:
             serving=tuple(sorted(each.name for each in self.monitor.serving)),
             links={each.name: link for each, link in zip(others, await links, strict=True)},
             certificates_expire=certificates.validity(self.layout.certificate(AGENT))[1],
+            backup_overdue=schedule.is_overdue(self.layout, self.clock()),
         )
+
+    async def closed_ports(self, other: Machine) -> list[int]:
+        """Of those that this machine needs to reach there."""
+        ports = other.ports(store=self.store is not None)
+        reached = await asyncio.gather(*(_is_open(other.address, port) for port in ports))
+        return [port for port, is_open in zip(ports, reached, strict=True) if not is_open]
 
     async def _link(self, other: Machine) -> Link:
         try:
             for _ in range(2):  # the first may include a handshake
                 began = self.clock()
-                answer = await agent_client.call(
-                    self.session, other, "GET /v1/hello", timeout=LINK_SECONDS
+                hello = await agent_client.call(
+                    self.session, other, "GET /v1/hello", answer=Hello, timeout=LINK_SECONDS
                 )
         except agent_client.AgentError as error:
             return Link(error=str(error).partition(": ")[2])
         ended = self.clock()
-        return Link(
-            ended - began, msgspec.json.decode(answer, type=Hello).time - (began + ended) / 2
-        )
+        return Link(ended - began, hello.time - (began + ended) / 2)
+
+
+async def _is_open(address: str, port: int) -> bool:
+    try:
+        async with asyncio.timeout(DIAL_SECONDS):
+            _, writer = await asyncio.open_connection(address, port)
+    except OSError:
+        return False
+    writer.close()
+    return True

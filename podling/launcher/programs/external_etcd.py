@@ -1,0 +1,37 @@
+"""The etcd of `podling up --etcd-servers`, as the storage of one cluster only."""
+
+import hashlib
+
+from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
+from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
+from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.launcher.layout import ETCD_FILES, Layout
+from podling.launcher.store import member_urls
+
+OWNER = b"/podling/authority"
+"""Holds the SHA-256 of the cluster's certificate authority."""
+
+
+class ExternalEtcd(EtcdStorage):
+    """A replica with other keys would win leases there, and sign what no other accepts."""
+
+    def __init__(self, layout: Layout, urls: str) -> None:
+        addresses = [url.address for url in member_urls.parse("etcd_servers", urls)]
+        files = (layout.pki / each for each in ETCD_FILES)
+        authority, certificate, key = (f.read_bytes() if f.exists() else None for f in files)
+        super().__init__(EtcdConfig(addresses, "https:" in urls, authority, certificate, key))
+        self._owner = hashlib.sha256(layout.certificate("ca").read_bytes()).hexdigest().encode()
+
+    async def start(self) -> None:
+        """Raises OSError if it does not answer, or is another cluster's."""
+        await super().start()
+        try:
+            await self.put(OWNER, self._owner, expected_revision=0)
+            found = (await self.get(OWNER)).kv
+        except StorageError as error:
+            raise OSError(f"cannot use --etcd-servers: {error}") from None
+        if found is None or found.value != self._owner:
+            raise OSError(
+                "--etcd-servers hold another cluster: run `podling down --purge`, then join that "
+                "one, or put its ca.crt, ca.key and sa.key into pki/ before `up`"
+            )
