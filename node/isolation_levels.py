@@ -28,6 +28,10 @@ class Feature(enum.StrEnum):
     MOUNT_PROPAGATION = enum.auto()
     IPC_SYSCTLS = enum.auto()
     NETWORK_NAMESPACE = enum.auto()
+    OWN_PORTS = enum.auto()
+    """A server that binds all addresses gets the pod's, by a namespace or by redirection."""
+    SCTP = enum.auto()
+    """As the protocol of a host port."""
     USER_NAMESPACE = enum.auto()
     SECCOMP = enum.auto()
     SECURITY_MODULES = enum.auto()

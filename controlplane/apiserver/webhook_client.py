@@ -13,13 +13,12 @@ from typing import Any
 import aiohttp
 import orjson
 
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from podling.aiokit.tasks import TaskSet
 from podling.kube.objects.meta import Object
 
 ANSWER_SECONDS = 30.0
 HTTPS = 443
-HIGH_PORT_OFFSET = 10_000
-"""Where Services have their ports below 1024 on nodes that may not open those."""
 
 #: Namespace and name of a Service -> its cluster IP; empty if it has none.
 ClusterIp = Callable[[str, str], str]

@@ -10,6 +10,7 @@ remembered in an earlier term is held true.
 import asyncio
 import logging
 from dataclasses import dataclass, field
+from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit.components import Component
@@ -57,6 +58,7 @@ from podling.controlplane.controllers.services.endpoints_mirroring import (
 )
 from podling.controlplane.controllers.services.endpoints_objects import EndpointsController
 from podling.controlplane.controllers.services.endpointslice import EndpointSliceController
+from podling.controlplane.controllers.services.load_balancers import LoadBalancerController
 from podling.controlplane.controllers.storage.ephemeral_volumes import EphemeralVolumeController
 from podling.controlplane.controllers.storage.in_use_protection import (
     PROTECTED,
@@ -83,6 +85,8 @@ class ControllerConfig:
     """The range that nodes' pod networks are cut from, such as `127.7.64.0/18`."""
     node_cidr_mask_size: int = 24
     """Length of the prefix of one node's network."""
+    load_balancer_pool: str = ""
+    """The range that Services of type LoadBalancer get an address of; empty: they get none."""
     node_monitor_grace_period: float = 50.0
     """How long a node may be silent before it counts as unreachable."""
     root_ca: str = ""
@@ -200,6 +204,7 @@ class ControllerManager:
             *self._volume_controllers(),
             *self._identity_controllers(),
             *self._cloud_controllers(),
+            *self._load_balancers(),
             # These begin to follow every kind there is, and wait until they have.
             ResourceQuotaController(context, workers, self._served),
             NamespaceController(context, workers, self._served),
@@ -216,6 +221,12 @@ class ControllerManager:
             VolumeProvisioner(context, workers, folders),
             VolumeDeleter(context, workers, folders),
         ]
+
+    def _load_balancers(self) -> list[Component]:
+        if not self._config.load_balancer_pool:
+            return []
+        pool = IPv4Network(self._config.load_balancer_pool)
+        return [LoadBalancerController(self._context.named("service-controller"), pool)]
 
     def _cloud_controllers(self) -> list[Component]:
         if self._provider is None:

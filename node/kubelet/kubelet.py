@@ -19,6 +19,7 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
+from podling.aiokit.low_ports import actual_port
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -30,7 +31,7 @@ from podling.kube.objects.meta import Object
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers import service_environment
 from podling.node.kubelet.containers.node_facts import NodeFacts
-from podling.node.kubelet.containers.pod_dns import DnsDefaults
+from podling.node.kubelet.containers.pod_dns import DNS_PORT, DnsDefaults
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
@@ -278,6 +279,8 @@ class Kubelet:
             self._config.cluster_dns_port,
             node_resolver=machine.text_of(self._config.resolv_conf),
             node_hosts=machine.text_of("/etc/hosts"),
+            redirected=bool(self._facts.capabilities.get("redirects_sockets"))
+            and all(actual_port(one, DNS_PORT) == self._config.cluster_dns_port for one in servers),
         )
 
     async def _network_is_up(self) -> bool:

@@ -84,6 +84,18 @@ def local_cluster(layout: Layout) -> LocalCluster:
 @click.option("--etcd-certfile", type=FILE, help="A client certificate for that etcd.")
 @click.option("--etcd-keyfile", type=FILE, help="Its key.")
 @click.option(
+    "--network",
+    default="auto",
+    metavar="auto|loopback|CIDR",
+    help="A private /16 gives pods network namespaces, as root; auto takes one where that works.",
+)
+@click.option(
+    "--load-balancer-pool",
+    default="",
+    metavar="CIDR",
+    help="Free addresses of the machine's network, for Services of type LoadBalancer.",
+)
+@click.option(
     "--timeout", default=120.0, show_default=True, help="Seconds for all of it, until all is Ready."
 )
 @click.pass_context
@@ -123,13 +135,15 @@ def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
         "max_nodes": cluster.max_nodes,
         "max_pods": cluster.max_pods,
         "timings": cluster.timings,
+        "network": "loopback" if cluster.network.startswith("127.") else cluster.network,
+        "load_balancer_pool": cluster.load_balancer_pool or "none",
         "advertise": cluster.machine.address if cluster.machine else "none",
         "name": cluster.machine.name if cluster.machine else "none",
         "shared_volumes": cluster.shared_volumes or "none",
         "etcd_servers": cluster.etcd_servers or "none",
     }
     for name, value in has.items():
-        if _is_given(context, name) and context.params[name] != value:
+        if _is_given(context, name) and context.params[name] not in (value, "auto"):
             click.echo(
                 f"--{name.replace('_', '-')} is for a new cluster; this one keeps its own: {value}",
                 err=True,

@@ -6,8 +6,12 @@ On Linux all of 127.0.0.0/8 is the machine's own, so each cluster gets a /16 of 
                        that keeps two clusters from taking the same network
     127.x.0.10         cluster DNS; the rest of 127.x.0.0/18 are Services
     127.x.64.0/18      pods, a /24 for each node
+    127.x.128.0/22     load balancers, unless a pool is configured
     127.x.254.n        node n
     127.x.255.n        replica n
+
+A private network (`cluster_network`) is divided in the same way. The API server's shared listener
+stays in 127.0.0.0/8 even then, where clients use no HTTP proxy.
 """
 
 import random
@@ -15,6 +19,7 @@ import socket
 from collections.abc import Callable
 from dataclasses import replace
 
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from podling.launcher.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
 from podling.launcher.errors import LauncherError
 
@@ -24,7 +29,7 @@ GRPC_PORT = 6444
 AGENT_PORT = 6445
 KUBELET_PORT = 10250
 DNS_PORT = 53
-DNS_PORT_UNPRIVILEGED = 1053
+DNS_PORT_UNPRIVILEGED = DNS_PORT + HIGH_PORT_OFFSET
 BACKLOG = 1024
 ATTEMPTS = 64
 
@@ -40,18 +45,19 @@ def design(
     rng: random.Random,
     new_id: Callable[[], int],
     former: Cluster | None = None,
+    network: str = "",
 ) -> tuple[Cluster, socket.socket]:
-    """A new cluster on a network of its own, and its API listener, bound already.
+    """A new cluster on `network` (a /16) or on loopback, and its API listener, bound already.
 
     One that is restored has the network of the `former` one: its Services have addresses there.
     """
     listener = _listen_anywhere(rng) if former is None else listen(former)
-    prefix = listener.getsockname()[0].removesuffix(".0.1")
+    prefix = network.removesuffix(".0.0/16") or listener.getsockname()[0].removesuffix(".0.1")
     cluster = Cluster(
         version=VERSION,
         cluster_id=new_id(),
         network=f"{prefix}.0.0/16",
-        api_address=f"{prefix}.0.1",
+        api_address=listener.getsockname()[0],
         api_port=API_PORT,
         dns_address=f"{prefix}.0.10",
         timings=timings,
@@ -73,7 +79,7 @@ def another_node(cluster: Cluster) -> NodeEntry:
 
 def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
     """The one node of a machine, at the address that the machine advertises."""
-    return replace(_node(name, cluster.dns_address), address=address, kubelet_port=KUBELET_PORT)
+    return replace(_node(name, cluster.api_address), address=address, kubelet_port=KUBELET_PORT)
 
 
 def listen(cluster: Cluster) -> socket.socket:

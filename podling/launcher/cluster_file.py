@@ -99,9 +99,9 @@ class Cluster:
     cluster_id: int
     """Bound into every replica's data directory and every peer connection."""
     network: str
-    """The cluster's own part of the loopback network, such as 127.23.0.0/16."""
+    """The cluster's own part of the loopback network, such as 127.23.0.0/16, or a private one."""
     api_address: str
-    """First address of the service range: what `kubernetes.default` resolves to as well."""
+    """Where any replica answers on this machine; always a loopback address."""
     api_port: int
     dns_address: str
     timings: str
@@ -122,6 +122,8 @@ class Cluster:
     """A folder that all machines mount, for the shared StorageClass."""
     etcd_servers: str = ""
     """URLs, with commas between them, of an etcd that takes the place of the replicas' stores."""
+    load_balancer_pool: str = ""
+    """Addresses of the machines' network for Services of type LoadBalancer."""
     established: bool = False
     """Whether all was Ready once. From then on each replica has a log, and an empty data directory
     is a loss, which must not take part under the old name."""
@@ -154,6 +156,12 @@ class Cluster:
     def node_cidr_mask_size(self) -> int:
         """24, or less where a node's pods need more addresses."""
         return min(24, 32 - (self.max_pods + 2).bit_length())
+
+    @property
+    def load_balancer_network(self) -> str:
+        """Without a pool, the start of the third quarter: only the cluster's machines reach it."""
+        third = list(ipaddress.IPv4Network(self.network).subnets(prefixlen_diff=2))[2]
+        return self.load_balancer_pool or str(next(third.subnets(prefixlen_diff=4)))
 
     @property
     def process_names(self) -> tuple[str, ...]:

@@ -10,6 +10,7 @@ from podling.aiokit import ids
 from podling.kube.objects import own_volumes
 from podling.launcher import addresses, cluster_file
 from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_network import AUTO, ClusterNetwork, check_pool
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import ETCD_FILES, Layout
 from podling.launcher.machines import membership, roster
@@ -27,6 +28,9 @@ class ClusterSpec:
     timings: str = "local"
     max_nodes: int = 0
     max_pods: int = 110
+    network: str = AUTO
+    """See `ClusterNetwork.choose`."""
+    load_balancer_pool: str = ""
     hollow_nodes: int | None = None
     """Also changes a cluster that exists; None: as many as it has."""
     scheduler_config: Path | str | None = None
@@ -43,17 +47,19 @@ class ClusterSpec:
 
 
 def design(
-    spec: ClusterSpec, rng: random.Random, former: Cluster | None = None
+    spec: ClusterSpec, rng: random.Random, network: ClusterNetwork, former: Cluster | None = None
 ) -> tuple[Cluster, socket.socket]:
     """The cluster and its API listener; `former`: the one it is restored from. LauncherError."""
     _validate(spec)
+    chosen = network.choose(spec.network) if former is None else network.prove(former.network)
     cluster, listener = addresses.design(
-        spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former
+        spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
     )
     cluster = replace(
         cluster,
         max_nodes=spec.max_nodes,
         max_pods=spec.max_pods,
+        load_balancer_pool=spec.load_balancer_pool or (former.load_balancer_pool if former else ""),
         etcd_servers=spec.etcd_servers,
         shared_volumes=spec.shared_volumes or (former.shared_volumes if former else ""),
     )
@@ -88,6 +94,7 @@ def _first_machine(spec: ClusterSpec, uid: str, member_id: int) -> Machine:
 
 
 def _validate(spec: ClusterSpec) -> None:
+    check_pool(spec.load_balancer_pool)
     if spec.advertise and (spec.replicas > 1 or spec.nodes > 1 or spec.max_nodes):
         raise LauncherError(
             "with --advertise a machine has one replica, so that it never holds a majority, and "

@@ -20,6 +20,7 @@ from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
     cluster_file,
+    cluster_network,
     cluster_spec,
     hollow_nodes,
     scheduler_config,
@@ -76,6 +77,7 @@ class LocalCluster:
         self.layout = layout
         self._rng = rng
         self._say = say
+        self._network = cluster_network.ClusterNetwork(layout, rng, say)
         self._fork = fork_client.ForkClient(layout)
         self._fork_server: subprocess.Popen[bytes] | None = None
         """Set if this process started it: a parent has to take note of its child's end."""
@@ -107,8 +109,9 @@ class LocalCluster:
         path = spec.scheduler_config
         profiles = scheduler_config.read(Path(path), self._say) if path else None
         self._defer_to_supervisor(deadline)
-        with self.one_at_a_time(deadline):
+        with self.one_at_a_time(deadline), contextlib.closing(self._network):
             cluster, listener = self._load_or_design(spec)
+            self._network.hold(cluster.network)
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
@@ -143,6 +146,7 @@ class LocalCluster:
             self._stop_in_order(self.running())
             self.stop([fork_client.NAME])
             self._sweep()
+            self._network.remove()
             self._reap_fork_server()
             if purge:
                 self._say(f"removing {self.layout.root}")
@@ -211,7 +215,7 @@ class LocalCluster:
                 f"cluster's data, which no other can use: {cluster_file.REMEDY}"
             )
         self._say(f"making a cluster in {self.layout.root}")
-        cluster, listener = cluster_spec.design(spec, self._rng)
+        cluster, listener = cluster_spec.design(spec, self._rng, self._network)
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 

@@ -1,6 +1,6 @@
-"""The service proxy: what listens on each Service's cluster IP and balances over its endpoints.
+"""The service proxy: listens on cluster IPs, node ports and external addresses, and balances.
 
-`routing_table` and `balancer` decide and touch no socket; `tcp_relay` carries one connection;
-`listeners` makes the open sockets equal the table; `service_proxy` wires them to the API. Names
-are not its business (`podling.proxy.dns`), nor is who is ready (EndpointSlices say that).
+`routing_table` and `balancer` decide and touch no socket; `listeners` makes the open sockets equal
+the table, and `podling.aiokit.relay` carries the bytes; `service_proxy` wires them to the API.
+Names are not its business (`podling.proxy.dns`), nor is who is ready (EndpointSlices say that).
 """

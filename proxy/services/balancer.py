@@ -4,49 +4,81 @@ Round robin, so that equal connections spread evenly and a test can say what com
 is an order in which to try, because an endpoint may be gone before the news of it arrives.
 """
 
-from dataclasses import dataclass, field
+import hashlib
+import struct
+import zlib
+from dataclasses import dataclass
 
 from podling.proxy.services.routing_table import Endpoint, Route
 
-STICKY_MAX = 10_000
-"""Client addresses remembered for each frontend; the longest silent is forgotten first."""
+_ENTRY = struct.Struct("=QQd")
+"""Hash of Service port and client, hash of its endpoint, time of its last connection."""
+_BUCKET_BYTES = 8 * _ENTRY.size
+AFFINITY_BYTES = 8192 * _BUCKET_BYTES
+"""Room for 65,536 clients; in a full bucket the longest silent one is forgotten."""
+
+
+class Affinities:
+    """The endpoint of each client of Services with session affinity: a hash table in `memory`.
+
+    The proxies of one machine accept from the same sockets, so they map the same memory. They need
+    no lock: an entry that is half written names no endpoint, and counts as missing.
+    """
+
+    def __init__(self, memory: memoryview) -> None:
+        self._memory = memory
+
+    def find(self, route: Route, client: str, now: float) -> Endpoint | None:
+        key, at = self._locate(route, client)
+        found, digest, last = _ENTRY.unpack_from(self._memory, at)
+        if found != key or now - last > route.affinity_seconds:
+            return None
+        return next((one for one in route.endpoints if _digest(one) == digest), None)
+
+    def remember(self, route: Route, client: str, endpoint: tuple[str, int], now: float) -> None:
+        key, at = self._locate(route, client)
+        self._memory[at : at + _ENTRY.size] = _ENTRY.pack(key, _digest(endpoint), now)
+
+    def _locate(self, route: Route, client: str) -> tuple[int, int]:
+        """The client's key, and the offset of its entry or of the one to replace."""
+        name = f"{route.service} {route.port} {client}".encode()
+        key = int.from_bytes(hashlib.blake2b(name, digest_size=8).digest())
+        start = key % (len(self._memory) // _BUCKET_BYTES) * _BUCKET_BYTES
+        entries = _ENTRY.iter_unpack(self._memory[start : start + _BUCKET_BYTES])
+        ranks = [(found != key, found != 0, last) for found, _, last in entries]
+        return key, start + ranks.index(min(ranks)) * _ENTRY.size
+
+
+def _digest(endpoint: tuple[str, int]) -> int:
+    return zlib.crc32(endpoint[0].encode()) << 16 | endpoint[1]
 
 
 @dataclass(slots=True)
 class Balancer:
-    """The state of one frontend."""
+    """The state of one frontend: a relay's `Destinations`."""
 
     route: Route
+    """May be replaced; clients keep their endpoint as long as it is there."""
+    affinities: Affinities
     _next: int = 0
-    _sticky: dict[str, tuple[Endpoint, float]] = field(default_factory=dict)
-    """Client address -> its endpoint and when it last came; in order of last visits."""
-
-    def replace(self, route: Route) -> None:
-        """The endpoints changed; clients keep theirs as long as it is there."""
-        self.route = route
 
     def order(self, client: str, now: float) -> tuple[Endpoint, ...]:
         """The endpoints to try for a connection from `client`, best first; maybe none."""
-        candidates = self.route.ready or self.route.draining
-        if not candidates:
+        candidates = self.route.endpoints
+        if not candidates or not self.route.admits(client):
             return ()
-        start = self._next % len(candidates)
-        self._next = start + 1
-        ordered = candidates[start:] + candidates[:start]
-        return self._preferring_sticky(ordered, client, now)
+        if self.route.affinity_seconds and (own := self.affinities.find(self.route, client, now)):
+            start = candidates.index(own)
+        else:
+            start = self._next % len(candidates)
+            self._next = start + 1
+            self.connected(client, candidates[start], now)  # for its parallel connections
+        return candidates[start:] + candidates[:start]
 
-    def connected(self, client: str, endpoint: Endpoint, now: float) -> None:
+    def connected(self, client: str, endpoint: tuple[str, int], now: float) -> None:
         """Remember where the connection went, if the Service asks for that."""
         if self.route.affinity_seconds:
-            self._sticky.pop(client, None)
-            self._sticky[client] = (endpoint, now)
-            if len(self._sticky) > STICKY_MAX:
-                del self._sticky[next(iter(self._sticky))]
+            self.affinities.remember(self.route, client, endpoint, now)
 
-    def _preferring_sticky(
-        self, ordered: tuple[Endpoint, ...], client: str, now: float
-    ) -> tuple[Endpoint, ...]:
-        endpoint, last = self._sticky.get(client, (None, 0.0))
-        if endpoint not in ordered or now - last > self.route.affinity_seconds:
-            return ordered
-        return (endpoint, *(other for other in ordered if other != endpoint))
+    def __contains__(self, endpoint: tuple[str, int]) -> bool:
+        return endpoint in self.route.ready or endpoint in self.route.draining

@@ -1,137 +1,130 @@
-"""Makes the open sockets equal the routing table."""
+"""Makes the open sockets equal the routing table.
 
-import asyncio
-import errno
-import logging
+A frontend without endpoints has no socket, so its clients are refused, as kube-proxy rejects them:
+`until nc -z db 5432` waits for the database, not for the proxy.
+"""
+
+import contextlib
 import socket
 from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
 from typing import Protocol
 
-from podling.aiokit.tasks import TaskSet
-from podling.proxy.services.balancer import Balancer
-from podling.proxy.services.routing_table import Frontend, Route, Table, changes
-from podling.proxy.services.tcp_relay import ClientSide
-
-log = logging.getLogger(__name__)
-
-BACKLOG = 1024
-PRIVILEGED_BELOW = 1024
-HIGH_PORT_OFFSET = 10_000
-"""Where a port below 1024 may not be bound, port 80 is served at 10080 as well."""
+from podling.aiokit import addresses
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
+from podling.aiokit.relay.relays import Relays, Serving
+from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
+from podling.proxy.services.routing_table import Frontend, Route, Table
 
 
-class ListenerSource(Protocol):
-    """Where listening sockets come from: bound here, or shared by the nodes of one machine."""
+class ProxySockets(Protocol):
+    """What a proxy gets from its machine, and may share with the proxies of other nodes there."""
+
+    affinities: Affinities
 
     async def listen(self, frontend: Frontend) -> socket.socket:
         """A listening socket, non-blocking; raises OSError."""
 
     async def release(self, frontend: Frontend) -> None:
-        """The frontend is gone for good."""
+        """This proxy has closed that socket."""
+
+    def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        """A socket from which `endpoint` sees the address `client`; None if there can be none."""
 
 
-class BoundListeners:
-    """Binds here: for a node with a network of its own."""
+class OwnSockets:
+    """`ProxySockets` of a proxy that shares nothing."""
+
+    def __init__(self) -> None:
+        self.affinities = Affinities(memoryview(bytearray(AFFINITY_BYTES)))
 
     async def listen(self, frontend: Frontend) -> socket.socket:
-        listener = socket.create_server(frontend, backlog=BACKLOG)
-        listener.setblocking(False)
-        return listener
+        return addresses.listen(*frontend)
 
     async def release(self, frontend: Frontend) -> None:
         """Closing the socket was all there is to do."""
 
+    def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        return addresses.local_source_socket(kind, client, endpoint)
 
-#: Told the route whose port could not be bound, the frontend that serves instead (None: nothing
-#: does), and why.
-OnProblem = Callable[[Route, Frontend, Frontend | None, OSError], None]
+
+#: Called with the key of a Service, and reason and message of a Warning Event about it.
+OnProblem = Callable[[str, str, str], None]
+
+
+@dataclass(slots=True)
+class _Listener:
+    balancer: Balancer
+    at: Frontend
+    serving: Serving
 
 
 class Listeners:
     """The open sockets of one proxy."""
 
-    def __init__(self, source: ListenerSource, on_problem: OnProblem) -> None:
-        self._source = source
+    def __init__(self, sockets: ProxySockets, on_problem: OnProblem) -> None:
+        self._sockets = sockets
         self._on_problem = on_problem
-        self._table: Table = {}
-        self._balancers: dict[Frontend, Balancer] = {}
-        self._servers: dict[Frontend, asyncio.Server] = {}
-        self._served_at: dict[Frontend, Frontend] = {}
-        self._clients: set[ClientSide] = set()
-        self._deserted = asyncio.Event()
-        self._dials = TaskSet("service-proxy")
+        self._open: dict[Frontend, _Listener] = {}
+        self._reported: set[tuple[Frontend, str]] = set()
+        self._relays = Relays("service-proxy")
 
-    async def apply(self, table: Table) -> None:
-        """Open, close and re-route until what is open is what the table says."""
-        todo = changes(self._table, table)
-        for frontend in todo.closed:
-            await self._close(frontend)
-        self._table = table
-        for frontend, route in table.items():
-            if frontend in self._balancers:
-                self._balancers[frontend].replace(route)
+    async def apply(self, table: Table) -> bool:
+        """Open, close and re-route. False if a socket could not be opened: apply again later."""
+        wanted = {frontend: route for frontend, route in table.items() if route.endpoints}
+        self._reported = {problem for problem in self._reported if problem[0] in table}
+        for frontend, listener in list(self._open.items()):
+            if frontend in wanted:
+                listener.balancer.route = wanted[frontend]
             else:
-                self._balancers[frontend] = Balancer(route)
-        for frontend in todo.opened:
-            await self._open(frontend)
+                self._open.pop(frontend).serving.close()
+                await self._sockets.release(listener.at)
+        for frontend, route in wanted.items():
+            if frontend not in self._open:
+                await self._listen(frontend, route)
+        return len(self._open) == len(wanted)
 
     async def close(self) -> None:
         """Close everything: listeners first, then the connections that are under way."""
-        for frontend in list(self._balancers):
-            self._stop_listening(frontend)
-        for client in list(self._clients):
-            client.abort()
-        await self._dials.close()
-        if self._clients:  # their transports close on the loop's next turns
-            self._deserted.clear()
-            await self._deserted.wait()
+        while self._open:
+            self._open.popitem()[1].serving.close()
+        await self._relays.close()
 
-    async def _open(self, frontend: Frontend) -> None:
-        route = self._table[frontend]
+    async def _listen(self, frontend: Frontend, route: Route) -> None:
         try:
-            await self._serve(frontend, frontend)
+            await self._serve(frontend, route, at=frontend)
         except OSError as error:
-            instead = await self._serve_high(frontend, error)
-            self._on_problem(route, frontend, instead, error)
+            reason, text = "ListenFailed", f"cannot listen on {frontend}: {error.strerror}"
+            if isinstance(error, PermissionError) and frontend.port < PRIVILEGED_BELOW:
+                high = frontend._replace(port=frontend.port + HIGH_PORT_OFFSET)
+                with contextlib.suppress(OSError):
+                    await self._serve(frontend, route, at=high)
+                    reason = "PrivilegedPort"
+                    text = f"listening on {frontend} needs root; outside of pods, use {high}"
+            self._report(frontend, route, reason, text)
 
-    async def _serve_high(self, frontend: Frontend, error: OSError) -> Frontend | None:
-        denied = error.errno in (errno.EACCES, errno.EPERM)
-        if not denied or frontend.port >= PRIVILEGED_BELOW:
+    async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
+        balancer = Balancer(route, self._sockets.affinities)
+        sources = partial(self._source_socket, frontend, balancer)
+        serving = await self._relays.serve(await self._sockets.listen(at), balancer, sources)
+        self._open[frontend] = _Listener(balancer, at, serving)
+
+    def _source_socket(
+        self, frontend: Frontend, balancer: Balancer, kind: int, client: str, endpoint: str
+    ) -> socket.socket | None:
+        if not balancer.route.local or client == endpoint:
             return None
-        high = Frontend(frontend.address, frontend.port + HIGH_PORT_OFFSET)
-        try:
-            await self._serve(frontend, high)
-        except OSError:
-            return None
-        return high
+        found = self._sockets.source_socket(kind, client, endpoint)
+        if found is None:
+            text = (
+                f"endpoint {endpoint} sees the node's address in place of the client's, {client}: "
+                "externalTrafficPolicy Local keeps it for pods with a network namespace (as root)"
+            )
+            self._report(frontend, balancer.route, "SourceAddressNotPreserved", text)
+        return found
 
-    async def _serve(self, frontend: Frontend, at: Frontend) -> None:
-        balancer = self._balancers[frontend]
-        listener = await self._source.listen(at)
-        loop = asyncio.get_running_loop()
-        self._servers[frontend] = await loop.create_server(
-            lambda: self._relay(balancer), sock=listener
-        )
-        self._served_at[frontend] = at
-
-    def _relay(self, balancer: Balancer) -> ClientSide:
-        client = ClientSide(balancer, self._dials, self._ended)
-        self._clients.add(client)
-        return client
-
-    def _ended(self, client: ClientSide) -> None:
-        self._clients.discard(client)
-        if not self._clients:
-            self._deserted.set()
-
-    async def _close(self, frontend: Frontend) -> None:
-        at = self._stop_listening(frontend)
-        if at is not None:
-            await self._source.release(at)
-
-    def _stop_listening(self, frontend: Frontend) -> Frontend | None:
-        self._balancers.pop(frontend, None)
-        server = self._servers.pop(frontend, None)
-        if server is not None:
-            server.close()
-        return self._served_at.pop(frontend, None)
+    def _report(self, frontend: Frontend, route: Route, reason: str, text: str) -> None:
+        if (frontend, reason) not in self._reported:
+            self._reported.add((frontend, reason))
+            self._on_problem(route.service, reason, text)

@@ -11,9 +11,9 @@ Each object is read by itself (`read_service`, `read_slice`), so that one that c
 missing from the table and nothing else is.
 """
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from ipaddress import ip_address
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import NamedTuple
 
 from podling.kube.objects import meta
@@ -23,12 +23,26 @@ SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 AFFINITY_SECONDS = 10800
 """Upstream's default of sessionAffinityConfig.clientIP.timeoutSeconds."""
 
+Network = IPv4Network | IPv6Network
+
+
+class ProxyNode(NamedTuple):
+    """The node of a proxy."""
+
+    name: str
+    address: str
+    """Where its node ports are."""
+
 
 class Frontend(NamedTuple):
-    """Where clients connect: a cluster IP and a port of the Service."""
+    """Where clients connect."""
 
     address: str
     port: int
+    protocol: str = "TCP"
+
+    def __str__(self) -> str:
+        return f"{self.address}:{self.port}/{self.protocol}"
 
 
 class Endpoint(NamedTuple):
@@ -48,109 +62,201 @@ class Route:
     """Name of the Service's port; empty where it has only one."""
     ready: tuple[Endpoint, ...]
     draining: tuple[Endpoint, ...]
-    """Terminating but still serving: used only where nobody is ready (KEP-1669)."""
+    """Terminating but still serving: used only where none is ready (KEP-1669)."""
     affinity_seconds: int = 0
     """How long a client address stays with its endpoint; 0: no session affinity."""
+    local: bool = False
+    """externalTrafficPolicy Local: the endpoints are this node's, and see the client's address."""
+    source_ranges: tuple[Network, ...] = ()
+    """loadBalancerSourceRanges: the clients that are served; none: all."""
+
+    def admits(self, client: str) -> bool:
+        ranges = self.source_ranges
+        return not ranges or any(ip_address(client) in allowed for allowed in ranges)
+
+    @property
+    def endpoints(self) -> tuple[Endpoint, ...]:
+        """Those that get new connections."""
+        return self.ready or self.draining
 
 
 Table = Mapping[Frontend, Route]
 
 
-@dataclass(frozen=True, slots=True)
-class Changes:
-    """How to get from one table to another."""
-
-    opened: tuple[Frontend, ...]
-    closed: tuple[Frontend, ...]
-
-
-class ServicePorts(NamedTuple):
-    """What one Service wants to be listened on."""
+class HealthCheck(NamedTuple):
+    """What a `healthCheckNodePort` reports."""
 
     service: str
-    """Its key."""
-    ports: tuple[tuple[Frontend, str], ...]
-    """Each with the name of the Service's port."""
+    local_endpoints: int
+
+
+class ServicePort(NamedTuple):
+    name: str
+    protocol: str
+    port: int
+    node_port: int
+    """0: none."""
+
+
+class Service(NamedTuple):
+    """What the proxy needs of one."""
+
+    key: str
+    ports: tuple[ServicePort, ...]
+    cluster_ips: tuple[str, ...]
+    external_ips: tuple[str, ...]
+    load_balancer_ips: tuple[str, ...]
     affinity_seconds: int
+    local: bool
+    """Whether its externalTrafficPolicy is Local."""
+    health_check_port: int
+    source_ranges: tuple[Network, ...]
 
 
 class PortEndpoints(NamedTuple):
-    """What one EndpointSlice says of one port."""
+    """What one EndpointSlice says of one port; each endpoint with the name of its node."""
 
     service: str
     """Key of the Service; empty for a slice of none."""
     port: str
     """Its name."""
-    ready: frozenset[Endpoint]
-    draining: frozenset[Endpoint]
+    ready: Mapping[Endpoint, str]
+    draining: Mapping[Endpoint, str]
 
 
-def read_service(service: Object) -> ServicePorts:
-    """TCP only. Raises ValueError for an address or port that cannot be bound."""
+#: By key of the Service.
+Slices = Mapping[str, list[PortEndpoints]]
+
+
+def read_service(service: Object) -> Service:
+    """TCP and UDP only. Raises ValueError for an address or port that cannot be bound."""
     spec = service.get("spec") or {}
-    external = spec.get("type") == "ExternalName"
-    addresses = [] if external else spec.get("clusterIPs") or [spec.get("clusterIP")]
-    ports = tuple(
-        (_frontend(address, port["port"]), port.get("name") or "")
-        for port in spec.get("ports") or ()
-        if (port.get("protocol") or "TCP") == "TCP"
-        for address in addresses
-        if address and address != "None"
+    cluster_ips = _addresses(spec.get("clusterIPs") or [spec.get("clusterIP")])
+    proxied = bool(cluster_ips) and spec.get("type") != "ExternalName"
+    ports = map(_read_port, spec.get("ports") or ())
+    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    ranges = spec.get("loadBalancerSourceRanges") or ()
+    return Service(
+        key=meta.key(service),
+        ports=tuple(port for port in ports if proxied and port.protocol in ("TCP", "UDP")),
+        cluster_ips=cluster_ips,
+        external_ips=_addresses(spec.get("externalIPs") or ()),
+        load_balancer_ips=_addresses(
+            one.get("ip") for one in ingress if one.get("ipMode") != "Proxy"
+        ),
+        affinity_seconds=_affinity(spec),
+        local=spec.get("externalTrafficPolicy") == "Local",
+        health_check_port=spec.get("healthCheckNodePort") or 0,
+        source_ranges=tuple(ip_network(cidr.strip(), strict=False) for cidr in ranges),
     )
-    return ServicePorts(meta.key(service), ports, _affinity(spec))
-
-
-def _frontend(address: str, port: int) -> Frontend:
-    if not 0 < port < 1 << 16:
-        raise ValueError(f"{port} is no port")
-    return Frontend(str(ip_address(address)), port)
 
 
 def read_slice(endpoint_slice: Object) -> list[PortEndpoints]:
     """One for each port."""
     name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
     service = meta.join_key(meta.namespace(endpoint_slice), name) if name else ""
-    endpoints = endpoint_slice.get("endpoints") or ()
-    ready = [address for one in endpoints if _is_ready(one) for address in one["addresses"]]
-    draining = [address for one in endpoints if _is_draining(one) for address in one["addresses"]]
+    named = endpoint_slice.get("addressType") == "FQDN"
+    endpoints = () if named else endpoint_slice.get("endpoints") or ()
     return [
         PortEndpoints(
             service,
             port.get("name") or "",
-            frozenset(Endpoint(address, port["port"]) for address in ready),
-            frozenset(Endpoint(address, port["port"]) for address in draining),
+            _with_nodes(filter(_is_ready, endpoints), port["port"]),
+            _with_nodes(filter(_is_draining, endpoints), port["port"]),
         )
         for port in endpoint_slice.get("ports") or ()
         if port.get("port")
     ]
 
 
-def build(services: Iterable[ServicePorts], slices: Iterable[list[PortEndpoints]]) -> Table:
-    """The table for what these Services and EndpointSlices say."""
-    endpoints: dict[tuple[str, str], list[PortEndpoints]] = {}
+def by_service(slices: Iterable[list[PortEndpoints]]) -> Slices:
+    grouped: dict[str, list[PortEndpoints]] = {}
     for found in slices:
         for port in found:
-            endpoints.setdefault((port.service, port.port), []).append(port)
-    table: dict[Frontend, Route] = {}
+            grouped.setdefault(port.service, []).append(port)
+    return grouped
+
+
+def build(services: Iterable[Service], slices: Slices, node: ProxyNode) -> Table:
+    """The table of one node's proxy. An external IP never displaces what the cluster allocated."""
+    allocated: dict[Frontend, Route] = {}
+    chosen: dict[Frontend, Route] = {}
     for service in services:
-        for frontend, name in service.ports:
-            behind = endpoints.get((service.service, name), ())
-            table[frontend] = Route(
-                service=service.service,
-                port=name,
-                ready=tuple(sorted({one for port in behind for one in port.ready})),
-                draining=tuple(sorted({one for port in behind for one in port.draining})),
-                affinity_seconds=service.affinity_seconds,
-            )
-    return table
+        for port in service.ports:
+            inside, outside = _routes(service, port, slices, node)
+            for frontend in _frontends(service.cluster_ips, port):
+                allocated[frontend] = inside
+            if port.node_port:
+                allocated[Frontend(node.address, port.node_port, port.protocol)] = outside
+            for frontend in _frontends(service.load_balancer_ips, port):
+                allocated[frontend] = replace(outside, source_ranges=service.source_ranges)
+            for frontend in _frontends(service.external_ips, port):
+                chosen[frontend] = outside
+    return chosen | allocated
 
 
-def changes(old: Table, new: Table) -> Changes:
-    """What to open and what to close; routes of frontends in both are just replaced."""
-    return Changes(
-        opened=tuple(frontend for frontend in new if frontend not in old),
-        closed=tuple(frontend for frontend in old if frontend not in new),
+def health_checks(services: Iterable[Service], slices: Slices, node: str) -> dict[int, HealthCheck]:
+    """By `healthCheckNodePort`."""
+    return {
+        service.health_check_port: HealthCheck(
+            service.key, ready_nodes(service, slices).count(node)
+        )
+        for service in services
+        if service.health_check_port
+    }
+
+
+def ready_nodes(service: Service, slices: Slices) -> list[str]:
+    """The node of each ready pod."""
+    ports = slices.get(service.key, ())
+    return list({one.address: node for port in ports for one, node in port.ready.items()}.values())
+
+
+def _routes(
+    service: Service, port: ServicePort, slices: Slices, node: ProxyNode
+) -> tuple[Route, Route]:
+    """That of the cluster IP, and that of traffic from outside."""
+    behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
+    ready = {one: where for found in behind for one, where in found.ready.items()}
+    draining = {one: where for found in behind for one, where in found.draining.items()}
+    route = Route(
+        service=service.key,
+        port=port.name,
+        ready=tuple(sorted(ready)),
+        draining=tuple(sorted(draining)),
+        affinity_seconds=service.affinity_seconds,
     )
+    if not service.local:
+        return route, route
+    return route, replace(
+        route,
+        ready=tuple(one for one in route.ready if ready[one] == node.name),
+        draining=tuple(one for one in route.draining if draining[one] == node.name),
+        local=True,
+    )
+
+
+def _frontends(addresses: Iterable[str], port: ServicePort) -> Iterator[Frontend]:
+    return (Frontend(address, port.port, port.protocol) for address in addresses)
+
+
+def _read_port(port: Object) -> ServicePort:
+    if not 0 < port["port"] < 1 << 16:
+        raise ValueError(f"{port['port']} is no port")
+    protocol = port.get("protocol") or "TCP"
+    return ServicePort(port.get("name") or "", protocol, port["port"], port.get("nodePort") or 0)
+
+
+def _addresses(texts: Iterable[str | None]) -> tuple[str, ...]:
+    return tuple(str(ip_address(text)) for text in texts if text and text != "None")
+
+
+def _with_nodes(endpoints: Iterable[Object], port: int) -> dict[Endpoint, str]:
+    return {
+        Endpoint(address, port): one.get("nodeName") or ""
+        for one in endpoints
+        for address in one["addresses"]
+    }
 
 
 def _affinity(spec: Object) -> int:

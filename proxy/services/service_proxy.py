@@ -1,6 +1,7 @@
 """Wires the proxy to the API: every change of a Service or EndpointSlice makes a new table."""
 
 import asyncio
+import contextlib
 import logging
 
 from podling.aiokit.tasks import OnDeath, TaskSet
@@ -8,32 +9,38 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import Informer, InformerFactory
 from podling.proxy.services import routing_table
-from podling.proxy.services.listeners import Listeners, ListenerSource
-from podling.proxy.services.routing_table import Frontend, Route
+from podling.proxy.services.health_checks import HealthChecks
+from podling.proxy.services.listeners import Listeners, ProxySockets
+from podling.proxy.services.routing_table import ProxyNode
 
 log = logging.getLogger(__name__)
 
 
 SETTLE_SECONDS = 0.002
 """Changes that come this close together make one table."""
+RETRY_SECONDS = 2.0
+"""After this time a port that was in use is tried again."""
 
 
 class ServiceProxy:
-    """Component: listens on the cluster IPs of all Services and balances connections."""
+    """Component: listens on the addresses of all Services and balances connections."""
 
     name = "service-proxy"
 
     def __init__(
         self,
+        node: ProxyNode,
         informers: InformerFactory,
-        source: ListenerSource,
+        sockets: ProxySockets,
         events: EventRecorder,
         on_death: OnDeath | None = None,
     ) -> None:
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
+        self._node = node
         self._events = events
-        self._listeners = Listeners(source, self._report)
+        self._listeners = Listeners(sockets, self._report)
+        self._health_checks = HealthChecks(node.address, self._report)
         self._changed = asyncio.Event()
         self._tasks = TaskSet(self.name, on_death)
 
@@ -45,6 +52,7 @@ class ServiceProxy:
 
     async def stop(self) -> None:
         await self._tasks.close()
+        await self._health_checks.apply({})
         await self._listeners.close()
 
     async def _follow(self) -> None:
@@ -52,27 +60,21 @@ class ServiceProxy:
         await self._slices.wait_synced()
         while True:
             self._changed.clear()
-            table = routing_table.build(
-                self._services.read(routing_table.read_service),
-                self._slices.read(routing_table.read_slice),
-            )
-            await self._listeners.apply(table)
-            await self._changed.wait()
+            complete = await self._apply()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None if complete else RETRY_SECONDS):
+                    await self._changed.wait()
             await asyncio.sleep(SETTLE_SECONDS)
 
-    def _report(
-        self, route: Route, frontend: Frontend, instead: Frontend | None, error: OSError
-    ) -> None:
-        wanted = f"{frontend.address}:{frontend.port}"
-        if instead is None:
-            reason, text = "ListenFailed", f"cannot listen on {wanted}: {error.strerror}"
-        else:
-            reason = "PrivilegedPort"
-            text = (
-                f"listening on {wanted} needs a privilege that the proxy lacks ({error.strerror}); "
-                f"{instead.address}:{instead.port} serves instead"
-            )
-        log.warning("service %s: %s", route.service, text)
-        service = self._services.get(route.service)
+    async def _apply(self) -> bool:
+        services = list(self._services.read(routing_table.read_service))
+        slices = routing_table.by_service(self._slices.read(routing_table.read_slice))
+        listening = await self._listeners.apply(routing_table.build(services, slices, self._node))
+        checks = routing_table.health_checks(services, slices, self._node.name)
+        return await self._health_checks.apply(checks) and listening
+
+    def _report(self, key: str, reason: str, text: str) -> None:
+        log.warning("service %s: %s", key, text)
+        service = self._services.get(key)
         if service is not None:
             self._events.event(service, "Warning", reason, text)

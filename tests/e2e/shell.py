@@ -13,7 +13,7 @@ from tests.e2e.waiting import eventually
 
 PODLING = Path(sys.executable).with_name("podling")
 UP_PATIENTLY = ("--timeout", "150")
-NETWORK_TAKEN = "where this cluster's API server listens, is in use by another program"
+NETWORK_TAKEN = " is in use by another "
 
 
 class Shell:

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Upgrade, UpgradeError
+from podling.aiokit.low_ports import actual_port
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body, Sink
@@ -115,6 +116,7 @@ class RestProxy:
         wanted = proxy_targets.parse_name(route.name)
         kv = await self._registry.get(resource, route.namespace, wanted.name)
         target = await self._target(encoded.load(resource.kind, kv), resource, wanted)
+        target = replace(target, port=actual_port(target.host, target.port))
         headers = {name: value for name, value in http.headers.items() if _passes(name)}
         path = f"{tail or '/'}{query}"
         if http_upgrade.is_upgrade(http.headers):

@@ -2,6 +2,10 @@
 
 from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
 from podling.controlplane.apiserver.service_claims.node_ports import RANGE, NodePorts, PortTaken
+from podling.controlplane.apiserver.strategies.service_validation import (
+    HEALTH_CHECK_PORT,
+    needs_health_check,
+)
 from podling.kube.kinds import SERVICE
 from podling.kube.objects import errors, meta
 from podling.kube.objects.errors import FieldError
@@ -10,8 +14,9 @@ from podling.kube.objects.meta import Object
 
 def ports_of(service: Object | None) -> set[int]:
     """The node ports a Service has."""
-    ports = ((service or {}).get("spec") or {}).get("ports") or ()
-    return {port["nodePort"] for port in ports if port.get("nodePort")}
+    spec = (service or {}).get("spec") or {}
+    numbers = [port.get("nodePort") for port in spec.get("ports") or ()]
+    return {number for number in (*numbers, spec.get(HEALTH_CHECK_PORT)) if number}
 
 
 def wants_ports(service: Object) -> bool:
@@ -20,6 +25,18 @@ def wants_ports(service: Object) -> bool:
     if spec.get("type") == "LoadBalancer":
         return bool(spec.get("allocateLoadBalancerNodePorts", True))
     return bool(spec.get("type") == "NodePort")
+
+
+def _unallocated(service: Object) -> list[list[tuple[Object, str]]]:
+    """For each node port to draw, the fields that get it: TCP and UDP of one port share theirs."""
+    spec = service["spec"]
+    places: dict[object, list[tuple[Object, str]]] = {}
+    for port in spec.get("ports") or ():
+        if wants_ports(service) and not port.get("nodePort"):
+            places.setdefault(port.get("port"), []).append((port, "nodePort"))
+    if needs_health_check(spec) and not spec.get(HEALTH_CHECK_PORT):
+        places[HEALTH_CHECK_PORT] = [(spec, HEALTH_CHECK_PORT)]
+    return list(places.values())
 
 
 class ServiceNodePorts:
@@ -41,14 +58,14 @@ class ServiceNodePorts:
                 )
         if dry_run:
             return Nothing()
-        open_ports = [port for port in new["spec"].get("ports") or () if not port.get("nodePort")]
-        missing = open_ports if wants_ports(new) else []
+        missing = _unallocated(new)
         try:
             drawn = await self._ports.take(wanted, len(missing))
         except PortTaken as error:
             raise _invalid(new, error.port, "provided port is already allocated") from error
-        for port, number in zip(missing, drawn, strict=True):
-            port["nodePort"] = number
+        for places, number in zip(missing, drawn, strict=True):
+            for holder, field in places:
+                holder[field] = number
         return _Taken(self._ports, wanted | set(drawn), had - asked)
 
     async def released(self, old: Object) -> None:
@@ -73,5 +90,7 @@ class _Taken:
 def _invalid(service: Object, port: int, detail: str) -> errors.Invalid:
     ports = service["spec"].get("ports") or ()
     index = next((i for i, one in enumerate(ports) if one.get("nodePort") == port), 0)
-    wrong = FieldError.invalid(f"spec.ports[{index}].nodePort", port, detail)
+    is_check = service["spec"].get(HEALTH_CHECK_PORT) == port
+    path = f"spec.{HEALTH_CHECK_PORT}" if is_check else f"spec.ports[{index}].nodePort"
+    wrong = FieldError.invalid(path, port, detail)
     return errors.Invalid(kind=SERVICE, name=meta.name(service), errors=[wrong])

@@ -1,5 +1,8 @@
 """Validation of a Service's spec. Source: kube-apiserver's `ValidateService`, texts included."""
 
+import contextlib
+from ipaddress import ip_address, ip_network
+
 from podling.controlplane.apiserver.strategies import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.metadata_validation import validate_labels
 from podling.controlplane.apiserver.strategies.values_validation import PROTOCOLS
@@ -12,6 +15,18 @@ TYPES = ("ClusterIP", EXTERNAL_NAME, LOAD_BALANCER, NODE_PORT)
 HEADLESS = "None"
 TRAFFIC_POLICIES = ("Cluster", "Local")
 MAX_AFFINITY_SECONDS = 86400
+HEALTH_CHECK_PORT = "healthCheckNodePort"
+
+
+def is_externally_accessible(spec: Object) -> bool:
+    kind = spec.get("type")
+    return kind in (NODE_PORT, LOAD_BALANCER) or (
+        kind == "ClusterIP" and bool(spec.get("externalIPs"))
+    )
+
+
+def needs_health_check(spec: Object) -> bool:
+    return spec.get("type") == LOAD_BALANCER and spec.get("externalTrafficPolicy") == "Local"
 
 
 def validate_service_spec(spec: Object) -> list[FieldError]:
@@ -25,12 +40,13 @@ def validate_service_spec(spec: Object) -> list[FieldError]:
         text = f"may not be set to 'None' for {kind} services"
         errors.append(FieldError.invalid("spec.clusterIPs[0]", HEADLESS, text))
     errors += _validate_addresses(spec)
+    errors += _validate_load_balancer(spec)
     errors += _validate_affinity(spec)
     errors += _validate_ports(spec)
     errors += validate_labels(spec.get("selector") or {}, "spec.selector")
     for field in ("internalTrafficPolicy", "externalTrafficPolicy"):
         errors += values_validation.maybe_one_of(spec, field, TRAFFIC_POLICIES, "spec")
-    if spec.get("externalTrafficPolicy") and kind not in (NODE_PORT, LOAD_BALANCER):
+    if spec.get("externalTrafficPolicy") and not is_externally_accessible(spec):
         text = "may only be set for externally-accessible services"
         value = spec["externalTrafficPolicy"]
         errors.append(FieldError.invalid("spec.externalTrafficPolicy", value, text))
@@ -75,7 +91,34 @@ def _validate_addresses(spec: Object) -> list[FieldError]:
         text = "first value must match `clusterIP`"
         errors.append(FieldError.invalid("spec.clusterIPs", addresses, text))
     for index, address in enumerate(spec.get("externalIPs") or ()):
-        errors += ip_validation.address(address, f"spec.externalIPs[{index}]")
+        path = f"spec.externalIPs[{index}]"
+        errors += ip_validation.address(address, path)
+        with contextlib.suppress(ValueError):
+            if ip_address(address).is_unspecified:
+                errors.append(
+                    FieldError.invalid(path, address, f"may not be unspecified ({address})")
+                )
+            elif ip_address(address).is_loopback:
+                text = "may not be in the loopback range (127.0.0.0/8, ::1/128)"
+                errors.append(FieldError.invalid(path, address, text))
+    return errors
+
+
+def _validate_load_balancer(spec: Object) -> list[FieldError]:
+    errors = []
+    if spec.get(HEALTH_CHECK_PORT) and not needs_health_check(spec):
+        text = (
+            "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
+        )
+        errors.append(
+            FieldError.invalid(f"spec.{HEALTH_CHECK_PORT}", spec[HEALTH_CHECK_PORT], text)
+        )
+    for index, cidr in enumerate(spec.get("loadBalancerSourceRanges") or ()):
+        try:
+            ip_network(cidr.strip(), strict=False)
+        except ValueError:
+            text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+            errors.append(FieldError.invalid(f"spec.LoadBalancerSourceRanges[{index}]", cidr, text))
     return errors
 
 

@@ -5,8 +5,11 @@ from podling.controlplane.apiserver.strategies.filling import fill, fill_zero, i
 from podling.controlplane.apiserver.strategies.service_validation import (
     EXTERNAL_NAME,
     HEADLESS,
+    HEALTH_CHECK_PORT,
     LOAD_BALANCER,
     NODE_PORT,
+    is_externally_accessible,
+    needs_health_check,
     validate_service_spec,
     validate_service_spec_update,
 )
@@ -34,7 +37,7 @@ class ServiceStrategy(BaseStrategy):
         for port in items(spec, "ports"):
             fill_zero(port, "protocol", "TCP")
             fill_zero(port, "targetPort", port.get("port"))
-        if spec["type"] in (NODE_PORT, LOAD_BALANCER):
+        if is_externally_accessible(spec):
             fill_zero(spec, "externalTrafficPolicy", "Cluster")
         if spec["type"] == LOAD_BALANCER:
             fill(spec, "allocateLoadBalancerNodePorts", True)
@@ -50,6 +53,9 @@ class ServiceStrategy(BaseStrategy):
         super().prepare_update(new, old, context)
         _keep_allocated(new["spec"], old.get("spec") or {})
         _drop_what_the_type_forbids(new["spec"], old.get("spec") or {})
+        _update_external_fields(new["spec"], old.get("spec") or {})
+        if new["spec"].get("type") != LOAD_BALANCER == (old.get("spec") or {}).get("type"):
+            new["status"] = {**(new.get("status") or {}), "loadBalancer": {}}
         _choose_families(new["spec"])
         _agree_on_addresses(new["spec"])
 
@@ -128,5 +134,15 @@ def _drop_what_the_type_forbids(new: Object, old: Object) -> None:
         for port in items(new, "ports"):
             if port.get("nodePort") == allocated.get(_port_key(port)):
                 port.pop("nodePort", None)
-        if new.get("externalTrafficPolicy") == old.get("externalTrafficPolicy"):
-            new.pop("externalTrafficPolicy", None)
+
+
+def _update_external_fields(new: Object, old: Object) -> None:
+    """What was defaulted or allocated for outside traffic stays as long as it is needed."""
+    for field, needed in (
+        ("externalTrafficPolicy", is_externally_accessible),
+        (HEALTH_CHECK_PORT, needs_health_check),
+    ):
+        if not needed(new) and new.get(field) == old.get(field):
+            new.pop(field, None)
+        elif needed(new) and not new.get(field) and old.get(field):
+            new[field] = old[field]

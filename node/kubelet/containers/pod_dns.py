@@ -44,11 +44,13 @@ class DnsDefaults:
     """The text of the node's resolv.conf."""
     node_hosts: str = ""
     """The text of the node's /etc/hosts."""
+    redirected: bool = False
+    """Whether the runtime leads what pods send to port 53 to `port`."""
 
     @property
     def nameable(self) -> bool:
         """Whether a pod's resolver file can lead to them."""
-        return bool(self.servers) and self.port == DNS_PORT
+        return bool(self.servers) and (self.port == DNS_PORT or self.redirected)
 
 
 def kernel_hostname(pod: Object, dns: DnsDefaults) -> str:
@@ -90,6 +92,9 @@ def resolver(pod: Object, dns: DnsDefaults) -> cri.DNSConfig:
     if wants_cluster_dns(pod) and dns.nameable:
         servers, options = list(dns.servers), ["ndots:5"]
         searches[:0] = f"{meta.namespace(pod)}.svc.{dns.domain}", f"svc.{dns.domain}", dns.domain
+    elif dns.nameable and not pod_spec.uses_host_network(pod):
+        # The node's localhost (systemd-resolved) is not the pod's. Cluster DNS asks it.
+        servers = [dns.servers[0] if one.startswith(("127.0.", "::1")) else one for one in servers]
     own = pod["spec"].get("dnsConfig") or {}
     servers += own.get("nameservers") or ()
     searches += own.get("searches") or ()

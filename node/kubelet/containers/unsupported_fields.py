@@ -66,6 +66,14 @@ def _container_wishes(pod: Object, spec: Object) -> Iterator[Row]:
     yield Feature.SECURITY_MODULES, "seLinuxOptions", context.get("seLinuxOptions")
     confined = _profile(context, "appArmor") == "RuntimeDefault"
     yield Feature.SECURITY_MODULES, "appArmorProfile", confined
+    for port in () if pod_spec.uses_host_network(pod) else spec.get("ports") or ():
+        own = f"containerPort {port['containerPort']} of its own (bind $POD_IP, not 0.0.0.0)"
+        yield Feature.OWN_PORTS, own, True
+        yield (
+            Feature.SCTP,
+            "hostPort for SCTP",
+            port.get("hostPort") and port.get("protocol") == "SCTP",
+        )
     for mount in spec.get("volumeMounts") or ():
         if not mount["name"].startswith(pod_spec.API_ACCESS):
             yield Feature.NAMESPACES, f"mountPath {mount['mountPath']}", True

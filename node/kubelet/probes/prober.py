@@ -16,6 +16,7 @@ import grpc
 import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
+from podling.aiokit.low_ports import actual_port
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.planning import pod_spec
@@ -133,7 +134,7 @@ def http_url(action: Object, target: Target) -> str:
     """The URL of an `httpGet`; ValueError if its port has no number."""
     host = action.get("host") or target.address
     host = f"[{host}]" if ":" in host else host
-    port = pod_spec.port_number(target.spec, action["port"])
+    port = actual_port(host, pod_spec.port_number(target.spec, action["port"]))
     path = action.get("path") or "/"
     separator = "" if path.startswith("/") else "/"
     return f"{action.get('scheme', 'HTTP').lower()}://{host}:{port}{separator}{path}"
@@ -150,7 +151,7 @@ def _headers(action: Object) -> tuple[list[tuple[str, str]], list[str]]:
 
 async def _tcp(action: Object, target: Target) -> Answer:
     host = action.get("host") or target.address
-    port = pod_spec.port_number(target.spec, action["port"])
+    port = actual_port(host, pod_spec.port_number(target.spec, action["port"]))
     try:
         _, writer = await asyncio.open_connection(host, port)
     except OSError as error:
@@ -171,7 +172,8 @@ async def _grpc(action: Object, target: Target) -> Answer:
     host = f"[{target.address}]" if ":" in target.address else target.address
     # Neither through the node's HTTP proxy, nor with the back-off of an earlier probe's channel.
     options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
-    async with grpc.aio.insecure_channel(f"{host}:{action['port']}", options) as channel:
+    port = actual_port(target.address, action["port"])
+    async with grpc.aio.insecure_channel(f"{host}:{port}", options) as channel:
         answer = await health_pb2_grpc.HealthStub(channel).Check(request)
     serving = answer.status == health_pb2.HealthCheckResponse.SERVING
     status = answer.ServingStatus.Name(answer.status)

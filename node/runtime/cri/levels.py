@@ -9,16 +9,20 @@ _OFFERED = {"none": LEVELS[:1], "user": LEVELS[:2], "root": LEVELS}
 """By the way in which the shim can create namespaces."""
 
 
-def available(capabilities: Mapping[str, str]) -> dict[str, list[Feature]]:
-    """Level -> the features that it lacks; `capabilities` are the shim's."""
+def available(capabilities: Mapping[str, str], bridged: bool) -> dict[str, list[Feature]]:
+    """Level -> the features that it lacks; `capabilities` are the shim's.
+
+    `bridged`: whether the node's pod network has namespaces.
+    """
     offered = _OFFERED[capabilities["mount_namespace"]]
-    return {level: _lacking(level, capabilities) for level in offered}
+    return {level: _lacking(level, capabilities, bridged) for level in offered}
 
 
-def _lacking(level: str, capabilities: Mapping[str, str]) -> list[Feature]:
+def _lacking(level: str, capabilities: Mapping[str, str], bridged: bool) -> list[Feature]:
     namespaces = level != PROCESS
     root = capabilities["uid"] == "0"
     administrator = capabilities["mount_namespace"] == "root"
+    own_network = level == CONTAINER and bridged
     present = {
         Feature.NAMESPACES: namespaces,
         Feature.USER_IDS: root or namespaces,
@@ -26,7 +30,9 @@ def _lacking(level: str, capabilities: Mapping[str, str]) -> list[Feature]:
         Feature.PRIVILEGES: administrator,
         Feature.MOUNT_PROPAGATION: administrator and capabilities["propagation"] == "shared",
         Feature.IPC_SYSCTLS: root and namespaces,
-        Feature.NETWORK_NAMESPACE: level == CONTAINER and "network_namespace" in capabilities,
+        Feature.NETWORK_NAMESPACE: own_network,
+        Feature.OWN_PORTS: own_network or bool(capabilities.get("redirects_sockets")),
+        Feature.SCTP: False,
         Feature.USER_NAMESPACE: False,
         Feature.CPU_LIMITS: "cpu" in capabilities.get("cgroup_controllers", ""),
         Feature.MEMORY_LIMITS: "memory" in capabilities.get("cgroup_controllers", ""),

@@ -6,9 +6,10 @@ from importlib import metadata
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import PROCESS, default_level
+from podling.node.network.address_pool import NetworkError
+from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import levels
 from podling.node.runtime.cri.cri_errors import CriError
-from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.shim_client import ShimClient
 
 
@@ -33,7 +34,7 @@ class NodeCalls:
     async def Status(self, request: cri.StatusRequest) -> cri.StatusResponse:
         """Verbose `info["capabilities"]` is JSON: `mount_namespace` (`root`, `user` or `none`),
         `mount_namespace_reason` (why `none`), `cgroup_controllers`, `cgroup_reason`."""
-        offered = levels.available(self._shim.capabilities)
+        offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
         response = cri.StatusResponse(
             runtime_handlers=[
                 _handler(name, name or default_level(offered)) for name in ("", *offered)

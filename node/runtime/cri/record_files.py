@@ -80,6 +80,7 @@ class RecordFiles:
             "ready": record.ready,
             "handler": record.handler,
             "level": record.level,
+            "socket_address": record.socket_address,
         }
         write_json(self.folder(record.id) / "sandbox.json", values)
 
@@ -148,6 +149,7 @@ def _sandbox(path: Path) -> SandboxRecord:
             ready=bool(values["ready"]),
             handler=str(values.get("handler", "")),
             level=str(values.get("level", SANDBOXED)),
+            socket_address=str(values.get("socket_address", "".join(values["addresses"][:1]))),
         )
     except (KeyError, TypeError, ValueError, DecodeError) as error:
         raise damaged(path, f"{type(error).__name__}: {error}") from None

@@ -40,6 +40,12 @@ class SandboxRecord:
     """The runtime handler that was requested; empty: the default one."""
     level: str = PROCESS
     """The isolation level that the handler meant."""
+    socket_address: str = ""
+    """What its sockets get in place of all addresses; empty: they are left alone."""
+
+    @property
+    def has_network_namespace(self) -> bool:
+        return bool(self.addresses) and not self.socket_address
 
     @property
     def isolated(self) -> bool:

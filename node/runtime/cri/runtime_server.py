@@ -16,6 +16,7 @@ from podling.aiokit.ids import IdSource
 from podling.aiokit.tasks import TaskSet
 from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
+from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import rpc
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.container_images import ContainerImages
@@ -24,10 +25,9 @@ from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.image_calls import ImageCalls
 from podling.node.runtime.cri.images import ImageTable
 from podling.node.runtime.cri.node_calls import NodeCalls
-from podling.node.runtime.cri.pod_network import PodNetwork
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.record_files import RecordFiles
-from podling.node.runtime.cri.sandbox_calls import SandboxCalls
+from podling.node.runtime.cri.sandbox_calls import SandboxCalls, host_ports
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.cri.stats.stats_calls import StatsCalls
 from podling.node.runtime.shim.protocol import ProcessRecord, ShimError
@@ -97,7 +97,8 @@ class RuntimeServer:
         if len(os.fsencode(path)) > SOCKET_PATH_LIMIT:
             raise OSError(f"socket path {path} is longer than {SOCKET_PATH_LIMIT} bytes")
         self._table.load()
-        self._network.restore({record.id: record.addresses for record in self._table.sandboxes()})
+        for record in self._table.sandboxes():
+            await self._network.restore(record.id, record.addresses, host_ports(record))
         await self._shim.start(self._config.shim_timeout)
         # Threads start with the first folder to remove, not before.
         self._remover = ThreadPoolExecutor(1, thread_name_prefix="runtime-files")
@@ -118,6 +119,7 @@ class RuntimeServer:
             await self._server.stop(STOP_GRACE)
         await self._streaming.stop()
         await self._tasks.close()
+        await self._network.close()
         await self._shim.stop()
         if self._remover is not None:
             self._remover.shutdown(wait=True, cancel_futures=False)

@@ -9,11 +9,13 @@ from pathlib import Path
 
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
-from podling.node.isolation_levels import default_level
+from podling.node.isolation_levels import CONTAINER, Feature, default_level
+from podling.node.network.address_pool import NetworkError
+from podling.node.network.host_ports import HostPort
+from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import isolation, levels, statuses
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.cri_errors import CriError
-from podling.node.runtime.cri.pod_network import NetworkError, PodNetwork
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.record_files import remove_tree
 from podling.node.runtime.cri.records import SandboxRecord
@@ -27,6 +29,17 @@ log = logging.getLogger(__name__)
 
 HOST = "127.0.0.1"
 """Where the ports of a pod are that has the host's network."""
+
+
+def host_ports(record: SandboxRecord) -> list[HostPort]:
+    """Those of TCP and UDP."""
+    return [
+        HostPort(
+            cri.Protocol.Name(port.protocol), port.host_ip, port.host_port, port.container_port
+        )
+        for port in record.config.port_mappings
+        if port.host_port and port.protocol in (cri.TCP, cri.UDP)
+    ]
 
 
 class SandboxCalls:
@@ -73,18 +86,12 @@ class SandboxCalls:
             handler=request.runtime_handler,
             level=self._level(request.runtime_handler),
         )
-        if not record.host_network:
-            try:
-                record.addresses = await self._network.attach(record.id)
-            except NetworkError as error:
-                raise CriError("unavailable", f"no address for the pod: {error}") from None
         try:
-            if record.isolated:
-                lacking = levels.available(self._shim.capabilities)[record.level]
-                spec = isolation.sandbox_spec(record.config, "", lacking)
-                await self._shim.create_sandbox(record.id, spec)
+            await self._create(record)
             self._check(request)  # Again: the same request may have overtaken this one.
             self._table.files.make_sandbox(record)
+        except NetworkError as error:
+            raise CriError("unavailable", f"failed to set up the pod's network: {error}") from None
         except (OSError, CriError, ShimError, ShimGone) as error:
             await self._release(record.id)
             self._remove_folder(self._table.files.folder(record.id))
@@ -155,9 +162,28 @@ class SandboxCalls:
         wrong = [port for port in request.port if not 0 < port < 65536]
         if wrong:
             raise CriError("invalid_argument", f"{wrong[0]} is no port")
-        address = record.addresses[0] if record.addresses else HOST
-        pod = PodPorts(address, partial(self._processes, record.id))
+        address = record.addresses[0] if record.addresses else record.socket_address or HOST
+        pod = PodPorts(address, partial(self._processes, record.id), record.has_network_namespace)
         return cri.PortForwardResponse(url=self._streaming.forward_url(pod, request.port))
+
+    async def _create(self, record: SandboxRecord) -> None:
+        """Attach it to the network, and have the shim create its namespaces."""
+        namespace = None
+        record.socket_address = self._network.node_address
+        if not record.host_network:
+            attached = await self._network.attach(
+                record.id, host_ports(record), own_namespace=record.level == CONTAINER
+            )
+            record.addresses, namespace = attached.addresses, attached.namespace
+            record.socket_address = "" if namespace else record.addresses[0]
+        with contextlib.closing(namespace) if namespace else contextlib.nullcontext():
+            if record.isolated:
+                path = namespace.path if namespace else ""
+                spec = isolation.sandbox_spec(record.config, path, self._offered()[record.level])
+                await self._shim.create_sandbox(record.id, spec)
+
+    def _offered(self) -> dict[str, list[Feature]]:
+        return levels.available(self._shim.capabilities, self._network.has_namespaces)
 
     def _processes(self, sandbox_id: str) -> Iterator[int]:
         """The pids of all that runs in a sandbox."""
@@ -168,7 +194,7 @@ class SandboxCalls:
                 yield from process_table.descendants(process.pid)
 
     def _level(self, handler: str) -> str:
-        offered = levels.available(self._shim.capabilities)
+        offered = self._offered()
         if handler and handler not in offered:
             raise CriError(
                 "invalid_argument",

@@ -23,6 +23,7 @@ from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, 
 from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.node.runtime.shim.server import ShimServer
 from podling.node.runtime.shim.shim import Shim, ShimLimits
+from podling.node.runtime.shim.sockets import socket_keeper
 
 log = logging.getLogger(__name__)
 
@@ -96,7 +97,8 @@ async def _serve(
     cgroup = resources.no_cgroup("cgroups are switched off")
     if config.cgroups:
         cgroup = resources.create_node_cgroup(files, identity.marker)
-    server = ShimServer(config.socket_path, found.to_json() | cgroup)
+    sockets = {"redirects_sockets": "true" if socket_keeper.is_possible() else ""}
+    server = ShimServer(config.socket_path, found.to_json() | cgroup | sockets)
     shim = Shim(
         config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,
         server.tell_ended, config.node_files,

@@ -148,6 +148,8 @@ class ProcessSpec:
     address: str = ""
     """The pod's address of a loopback device that other pods use, too: its sockets get this one
     when they ask for all addresses or for localhost. Empty: they are left alone."""
+    host_network: bool = False
+    """`address` is the node's, and localhost stays the machine's."""
     stdin: bool = False
     """Keep its standard input open for those who attach; otherwise it reads nothing."""
     stdin_once: bool = False

@@ -1,14 +1,19 @@
 """Where the ports of a pod are: at its address, or where only its own processes look for them.
 
-All pods share the machine's loopback interface. So a server that listens on 127.0.0.1 is its pod's
-only if one of the pod's processes holds the socket; no other one can be reached through a pod.
+Pods without a network namespace share the machine's loopback interface. There a server on 127.0.0.1
+is a pod's only if one of its processes holds the socket; no other one can be reached through a pod.
 """
 
 import asyncio
+import contextlib
 import os
 import socket
 from collections.abc import Callable, Iterable, Iterator
 from ipaddress import ip_address
+
+from podling.aiokit.addresses import family_of
+from podling.aiokit.low_ports import actual_port
+from podling.node.network.kernel.namespaces import Namespace
 
 CONNECT_SECONDS = 10.0
 _LISTENING = "0A"
@@ -18,23 +23,44 @@ _TABLES = {"/proc/net/tcp": socket.AF_INET, "/proc/net/tcp6": socket.AF_INET6}
 class PodPorts:
     """Connects to the servers of one pod."""
 
-    def __init__(self, address: str, processes: Callable[[], Iterable[int]]) -> None:
+    def __init__(
+        self, address: str, processes: Callable[[], Iterable[int]], own_namespace: bool = False
+    ) -> None:
         """`processes`: the pids of all that run in it."""
         self.address = address
         self._processes = processes
+        self._own_namespace = own_namespace
 
     async def connect(self, port: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Raises OSError, also when it takes too long."""
         if not port.isdecimal() or not 0 < int(port) < 65536:
             raise OSError(f"{port!r} is no port")
         async with asyncio.timeout(CONNECT_SECONDS):
+            for localhost in ("127.0.0.1", "::1") if self._own_namespace else ():
+                with contextlib.suppress(OSError):
+                    return await self._connect_inside(localhost, int(port))
             try:
-                return await asyncio.open_connection(self.address, int(port))
+                actual = actual_port(self.address, int(port))
+                return await asyncio.open_connection(self.address, actual)
             except ConnectionRefusedError:
                 own = loopback_address(self._processes(), int(port))
                 if own is None:
                     raise
                 return await asyncio.open_connection(own, int(port))
+
+    async def _connect_inside(
+        self, address: str, port: int
+    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        path = f"/proc/{next(iter(self._processes()), 0)}/ns/net"
+        with contextlib.closing(Namespace.open(path)) as namespace:
+            if namespace.is_current:
+                raise OSError("the container has not entered the pod's namespace yet")
+            with namespace.entered():
+                connection = socket.socket(family_of(address))
+        with connection:
+            connection.setblocking(False)
+            await asyncio.get_running_loop().sock_connect(connection, (address, port))
+            return await asyncio.open_connection(sock=connection.dup())
 
 
 def loopback_address(processes: Iterable[int], port: int) -> str | None:

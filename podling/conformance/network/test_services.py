@@ -247,6 +247,22 @@ def test_becomes_an_external_name(kube: Client, namespace: str, kind: str) -> No
     [
         pytest.param(
             "ClusterIP",
+            False,
+            marks=pytest.mark.upstream(
+                "[sig-network] Services should have session affinity work for service with type clusterIP [LinuxOnly] [Conformance]",
+                needs="N",
+            ),
+        ),
+        pytest.param(
+            "NodePort",
+            False,
+            marks=pytest.mark.upstream(
+                "[sig-network] Services should have session affinity work for NodePort service [LinuxOnly] [Conformance]",
+                needs="N",
+            ),
+        ),
+        pytest.param(
+            "ClusterIP",
             True,
             marks=pytest.mark.upstream(
                 "[sig-network] Services should be able to switch session affinity for service with type clusterIP [LinuxOnly] [Conformance]",
@@ -330,3 +346,19 @@ def test_pods_on_all_nodes_are_reached(
         name = f"on-{index}"
         address = start(kube, namespace, name, pod(server(8080), **on(node)))["status"]["podIP"]
         answers(kube, namespace, f"{scheme}://{address}:8080", name, **spec)
+
+
+@pytest.mark.upstream(
+    "[sig-network] HostPort validates that there is no conflict between pods with same hostPort but different hostIP and protocol [LinuxOnly] [Conformance]",
+    needs="N",
+)
+def test_one_host_port_for_three_pods(kube: Client, namespace: str) -> None:
+    node = nodes(kube)[0]
+    address = address_of(kube, node)
+    ways = {"a": ("127.0.0.1", "TCP"), "b": (address, "TCP"), "c": (address, "UDP")}
+    for name, (host, protocol) in ways.items():
+        port = {"containerPort": 8080, "hostPort": 24323, "hostIP": host, "protocol": protocol}
+        start(kube, namespace, name, pod(server(8080, ports=[port]), **on(node)))
+    for name, (host, protocol) in ways.items():
+        url = f"{'http' if protocol == 'TCP' else 'udp'}://{host}:24323"
+        answers(kube, namespace, url, name, hostNetwork=True, **on(node))

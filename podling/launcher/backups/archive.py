@@ -33,6 +33,7 @@ from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 from podling.launcher import cluster_file, cluster_spec
 from podling.launcher.cluster_file import Cluster, store_of
+from podling.launcher.cluster_network import ClusterNetwork
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import process_lock
@@ -119,7 +120,9 @@ def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
     with _scratch(layout) as scratch:
         _extract(path, scratch)
         former = cluster_file.load(scratch / SETTINGS)
-        cluster, listener = cluster_spec.design(spec, ids.system_rng(), former)
+        rng = ids.system_rng()
+        with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
+            cluster, listener = cluster_spec.design(spec, rng, network, former)
         listener.close()
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
         for name in (*KEYS, *OPTIONAL):

@@ -8,8 +8,8 @@ It never starts an event loop, a thread or a gRPC channel, because none of them 
 restarts nothing on its own: what was killed stays dead until somebody asks.
 
 Protocol: one request a connection, a line of JSON each way; `listen` answers with a descriptor,
-of which the fork server keeps a copy for the next who asks, until `release` or until all who
-asked have ended.
+of which the fork server keeps a copy for the next who asks, until all who asked have sent
+`release` or have ended.
 
     {"op": "start", "name": "replica-1"}                  {"pid": 4711}
     {"op": "listen", "address": "127.23.0.9", "port": 80} {} and a listening socket
@@ -196,7 +196,7 @@ class ForkServer:
                 address, port = str(request["address"]), int(request["port"])
                 return {}, self._lent.lend(address, port, client).fileno()
             case "release":
-                self._lent.release(str(request["address"]), int(request["port"]))
+                self._lent.release(str(request["address"]), int(request["port"]), client)
                 return {}, None
             case "exit":
                 self._exit = True

@@ -5,10 +5,9 @@ them. So each of these listens only while one lives that does: a client is refus
 not wait for its own time-out.
 """
 
-import contextlib
 import socket
 
-BACKLOG = 1024
+from podling.aiokit.addresses import BACKLOG, listen
 
 
 class ApiListener:
@@ -49,31 +48,20 @@ class LentListeners:
         """The one listener of that address, for the process of pid `borrower`; raises OSError."""
         listener = self._listeners.get((address, port))
         if listener is None:
-            listener = self._listeners[address, port] = _bind(address, port)
+            # Shared, as the proxies keep their listener when a fork server is replaced.
+            listener = self._listeners[address, port] = listen(address, port, "TCP", shared=True)
         self._borrowers.setdefault((address, port), set()).add(borrower)
         return listener
 
-    def release(self, address: str, port: int) -> None:
-        """The Service is gone."""
-        self._borrowers.pop((address, port), None)
-        if (listener := self._listeners.pop((address, port), None)) is not None:
-            listener.close()
+    def release(self, address: str, port: int, borrower: int) -> None:
+        """Close the listener, unless another process has borrowed it too."""
+        borrowers = self._borrowers.get((address, port), set())
+        if borrowers == {borrower}:
+            del self._borrowers[address, port]
+            self._listeners.pop((address, port)).close()
+        borrowers.discard(borrower)
 
     def ended(self, pid: int) -> None:
-        """That process has ended: close what no other process has borrowed."""
-        for frontend, borrowers in list(self._borrowers.items()):
-            borrowers.discard(pid)
-            if not borrowers:
-                self.release(*frontend)
-
-
-def _bind(address: str, port: int) -> socket.socket:
-    with contextlib.ExitStack() as undo:
-        listener = undo.enter_context(socket.socket(socket.AF_INET, socket.SOCK_STREAM))
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        # The proxies keep their listener when a fork server is replaced by a new one.
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-        listener.bind((address, port))
-        listener.listen(BACKLOG)
-        undo.pop_all()
-    return listener
+        """That process has ended: release what it has borrowed."""
+        for address, port in list(self._borrowers):
+            self.release(address, port, pid)

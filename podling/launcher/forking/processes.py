@@ -23,7 +23,7 @@ from setproctitle import setproctitle
 
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher import cluster_file, credentials
+from podling.launcher import cluster_file, cluster_network, credentials
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.launcher.forking import fork_server, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
@@ -81,6 +81,7 @@ class Processes:
         program = self.load(name)
         gc.set_threshold(*COLLECT_AFTER)
         cluster = self._cluster()
+        cluster_network.router(self._layout, cluster.network)  # It lasts while any process does.
         listener = self._listener if name in cluster.api_processes else None
         return program.run(self._layout, cluster, name, listener.fileno() if listener else None)
 

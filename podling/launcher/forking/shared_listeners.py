@@ -1,36 +1,48 @@
 """Service listeners that the proxies of all nodes on this machine share, lent by the fork server.
 
-In loopback mode a cluster IP is an address of this machine, so its port can be bound only once. All
-proxies accept from that one socket; killing or pausing one of them costs a new connection nothing.
+A cluster IP is an address of this machine, so its port can be bound only once. All proxies accept
+from that one socket; killing or pausing one of them costs a new connection nothing. For UDP each
+has a socket of its own (SO_REUSEPORT), as the datagrams of a flow must all reach the same proxy.
 """
 
 import asyncio
 import contextlib
 import json
+import mmap
+import os
 import socket
 from pathlib import Path
 from typing import Any
 
+from podling.aiokit import addresses
+from podling.aiokit.relay.destinations import SourceSockets
+from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
 from podling.proxy.services.routing_table import Frontend
 
 ANSWER_MAX = 4096
-BACKLOG = 1024
 TIMEOUT = 60.0
-"""Seconds, for a busy machine: a Service that gets no listener now is not served."""
+"""Seconds, for a busy machine."""
 
 
 class SharedListeners:
-    """A `ListenerSource`: asks the fork server at `path` (its protocol: `fork_server`)."""
+    """`ProxySockets`: asks the fork server at `path` (its protocol: `fork_server`)."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, sources: SourceSockets) -> None:
         self._path = path
+        self._sources = sources
+        self.affinities = Affinities(_shared_memory(path.with_name("affinities"), AFFINITY_BYTES))
+
+    def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        return self._sources(kind, client, endpoint)
 
     async def listen(self, frontend: Frontend) -> socket.socket:
         """Raises OSError, with the errno that binding gave."""
+        if frontend.protocol == "UDP":
+            return addresses.listen(*frontend, shared=True)
         try:
             answer, descriptors = await self._ask("listen", frontend)
-        except (FileNotFoundError, ConnectionRefusedError):
-            return _bind(frontend)
+        except (FileNotFoundError, ConnectionRefusedError):  # There is no fork server.
+            return addresses.listen(*frontend, shared=True)
         if "error" in answer:
             raise OSError(answer.get("errno", 0), answer["error"])
         listener = socket.socket(fileno=descriptors[0])
@@ -38,8 +50,9 @@ class SharedListeners:
         return listener
 
     async def release(self, frontend: Frontend) -> None:
-        with contextlib.suppress(OSError):
-            await self._ask("release", frontend)
+        if frontend.protocol == "TCP":
+            with contextlib.suppress(OSError):
+                await self._ask("release", frontend)
 
     async def _ask(self, operation: str, frontend: Frontend) -> tuple[dict[str, Any], list[int]]:
         request = {"op": operation, "address": frontend.address, "port": frontend.port}
@@ -55,11 +68,14 @@ class SharedListeners:
         return answer, descriptors
 
 
-def _bind(frontend: Frontend) -> socket.socket:
-    """Without a fork server: a listener of our own, beside those of the other proxies here."""
-    listener = socket.create_server(frontend, backlog=BACKLOG, reuse_port=True)
-    listener.setblocking(False)
-    return listener
+def _shared_memory(path: Path, size: int) -> memoryview:
+    """Private memory if the disk is full: writing to a mapped hole would be SIGBUS then."""
+    try:
+        with path.open("a+b") as file:
+            os.posix_fallocate(file.fileno(), 0, size)
+            return memoryview(mmap.mmap(file.fileno(), size))
+    except OSError:
+        return memoryview(bytearray(size))
 
 
 async def _readable(connection: socket.socket) -> None:

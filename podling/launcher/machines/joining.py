@@ -4,6 +4,7 @@ Nothing is changed, here or there, before every check has passed. A join that wa
 be repeated with the same token.
 """
 
+import contextlib
 import socket
 import ssl
 from collections.abc import Callable
@@ -18,6 +19,7 @@ from podling.launcher import addresses, certificates, cluster_file, credentials
 from podling.launcher.addresses import AGENT_PORT
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_network import ClusterNetwork
 from podling.launcher.layout import Layout
 from podling.launcher.machines import membership, roster, tokens
 from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
@@ -68,6 +70,8 @@ def join(
     cluster = membership.on_machine(settings, machine, joined=True)
     membership.check_shared_volumes(cluster)
     addresses.listen(cluster).close()
+    with contextlib.closing(ClusterNetwork(layout, ids.system_rng(), say)) as network:
+        network.prove(cluster.network)
     for other in offer.roster.without(machine).machines:
         if other.name in offer.running:
             _check_path(probe, cluster, other)

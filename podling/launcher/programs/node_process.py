@@ -1,7 +1,6 @@
 """The agent of one node: runtime, kubelet, service proxy and DNS; its shim is apart."""
 
 import os
-import socket
 import sys
 from pathlib import Path
 
@@ -12,16 +11,16 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Stop
 from podling.aiokit.loop_lag import LoopLag
+from podling.aiokit.low_ports import actual_port
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.launcher import tls
 from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
-from podling.launcher.forking import fork_client
-from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.launcher.images import ImageTable
 from podling.launcher.kubelet.power_signal import PowerSignal
 from podling.launcher.layout import Layout
+from podling.launcher.programs.node_network import NodeNetwork, internal_address
 from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES
@@ -29,12 +28,8 @@ from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
-from podling.node.runtime.cri.pod_network import LoopbackNetwork
+from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
-from podling.proxy.dns.dns_server import DnsConfig, DnsServer
-from podling.proxy.dns.upstream import Upstream, servers_of
-from podling.proxy.services.listeners import HIGH_PORT_OFFSET
-from podling.proxy.services.service_proxy import ServiceProxy
 
 HTTPS = 443
 RESTART_BACKOFF_CAP = 300.0
@@ -57,7 +52,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     channel = replicas_channel(layout, cluster, node.name, number)
     informers = InformerFactory(client, rng, on_death=stop.fail)
     events = EventRecorder(client, "service-proxy", system_wall_clock, host=node.name)
-    listeners = SharedListeners(layout.socket(fork_client.NAME))
+    network = NodeNetwork(layout, cluster, node)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, node)
@@ -74,17 +69,12 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     parts: list[Component] = [
         LoopLag(metrics),
         runtime,
+        _runtime(layout, node, network.pods),
         informers,
         kubelet,
         PowerSignal(kubelet.shutdown),
         events,
-        ServiceProxy(informers, listeners, events, stop.fail),
-        DnsServer(
-            DnsConfig(node.address, node.dns_port),
-            informers,
-            Upstream(servers_of(Path("/etc/resolv.conf"))),
-            stop.fail,
-        ),
+        *network.components(informers, events, stop.fail),
         ScheduledCollector(metrics),
     ]
     try:
@@ -94,7 +84,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         await transport.close()
 
 
-def _runtime(layout: Layout, node: NodeEntry) -> RuntimeServer:
+def _runtime(layout: Layout, node: NodeEntry, network: PodNetwork) -> RuntimeServer:
     return RuntimeServer(
         RuntimeConfig(
             socket_path=layout.socket(f"{node.name}-cri"),
@@ -104,23 +94,17 @@ def _runtime(layout: Layout, node: NodeEntry) -> RuntimeServer:
             images=ImageTable(layout),
             environment={"PATH": _search_path()},
         ),
-        LoopbackNetwork(),
+        network,
         system_wall_clock,
         ids.random_uuid,
         ids.system_rng(),
     )
 
 
-def _api_port(address: str) -> int:
+def _api_port(cluster: Cluster) -> int:
     """Where the Service `kubernetes` is served, if this user may not bind the port that it says."""
-    with socket.socket() as trial:
-        try:
-            trial.bind((address, HTTPS))
-        except PermissionError:
-            return HTTPS + HIGH_PORT_OFFSET
-        except OSError:
-            pass
-    return 0
+    port = actual_port(cluster.dns_address, HTTPS)
+    return 0 if port == HTTPS else port
 
 
 def _search_path() -> str:
@@ -148,9 +132,9 @@ def _kubelet_config(
         addresses=(node.address,),
         port=node.kubelet_port,
         max_pods=cluster.max_pods,
-        cluster_dns=(node.address,),
+        cluster_dns=(internal_address(cluster, node),),
         cluster_dns_port=node.dns_port,
-        api_port=_api_port(node.address),
+        api_port=_api_port(cluster),
         lease_duration=LEASE_RENEWALS * timings.node_lease_renew_interval,
         lease_renew_interval=timings.node_lease_renew_interval,
         crash_loop=DelayRange(timings.restart_backoff, RESTART_BACKOFF_CAP),

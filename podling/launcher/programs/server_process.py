@@ -136,7 +136,7 @@ def _api_server(
             authentication=AuthenticationConfig(
                 ServiceAccountConfig(
                     layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
-                    jwks_uri=cluster.api_url + issuer.KEYS,
+                    jwks_uri=f"https://{entry.address}:{entry.api_port}{issuer.KEYS}",
                 ),
                 bootstrap_tokens=True,
             ),
@@ -241,6 +241,7 @@ class Managers:
         config = ControllerConfig(
             cluster_cidr=cluster.pod_network,
             node_cidr_mask_size=cluster.node_cidr_mask_size,
+            load_balancer_pool=cluster.load_balancer_network,
             node_monitor_grace_period=self._timings.node_monitor_grace_period,
             node_autoscaler=self._node_autoscaler(cluster),
             pod_failure_backoff=self._timings.restart_backoff,

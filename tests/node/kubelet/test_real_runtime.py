@@ -17,7 +17,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.logs.container_logs import LogRequestError
-from podling.node.runtime.cri.pod_network import LoopbackNetwork
+from podling.node.network.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.simulate.api_server import MemoryApiServer
 from podling.simulate.runtime import MemoryRuntime

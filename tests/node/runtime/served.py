@@ -12,7 +12,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid, system_rng
 from podling.node.cripb import api_pb2 as cri
 from podling.node.cripb import api_pb2_grpc
-from podling.node.runtime.cri.pod_network import LoopbackNetwork
+from podling.node.network.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from tests.node.runtime.launched import PATH, ShimProcess
 from tests.waiting import until

@@ -1,6 +1,9 @@
 """Who takes the next connection."""
 
-from podling.proxy.services.balancer import STICKY_MAX, Balancer
+from dataclasses import replace
+from ipaddress import ip_network
+
+from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
 from podling.proxy.services.routing_table import Endpoint, Route
 
 A, B, C = (Endpoint(f"127.0.0.{n}", 80) for n in (1, 2, 3))
@@ -10,45 +13,60 @@ def route(*ready: Endpoint, draining: tuple[Endpoint, ...] = (), affinity: int =
     return Route("default/web", "http", ready, draining, affinity)
 
 
+def balancer_of(route: Route, memory: int = AFFINITY_BYTES) -> Balancer:
+    return Balancer(route, Affinities(memoryview(bytearray(memory))))
+
+
 def test_connections_go_round() -> None:
-    balancer = Balancer(route(A, B, C))
+    balancer = balancer_of(route(A, B, C))
     assert [balancer.order("client", 0)[0] for _ in range(4)] == [A, B, C, A]
 
 
 def test_every_endpoint_is_offered_for_a_second_try() -> None:
-    balancer = Balancer(route(A, B, C))
+    balancer = balancer_of(route(A, B, C))
     balancer.order("client", 0)
     assert balancer.order("client", 0) == (B, C, A)
 
 
-def test_those_that_drain_serve_only_while_nobody_is_ready() -> None:
-    balancer = Balancer(route(draining=(A,)))
+def test_those_that_drain_serve_only_while_none_is_ready() -> None:
+    balancer = balancer_of(route(draining=(A,)))
     assert balancer.order("client", 0) == (A,)
-    balancer.replace(route(B, draining=(A,)))
+    balancer.route = route(B, draining=(A,))
     assert balancer.order("client", 0) == (B,)
 
 
-def test_nobody_at_all_is_an_empty_order() -> None:
-    assert Balancer(route()).order("client", 0) == ()
+def test_no_endpoint_at_all_is_an_empty_order() -> None:
+    assert balancer_of(route()).order("client", 0) == ()
 
 
 def test_a_client_with_affinity_keeps_its_endpoint() -> None:
-    balancer = Balancer(route(A, B, affinity=10))
+    balancer = balancer_of(route(A, B, affinity=10))
     balancer.connected("client", B, 0)
     assert [balancer.order("client", 5)[0] for _ in range(3)] == [B, B, B]
 
 
 def test_affinity_ends_with_its_time_or_its_endpoint() -> None:
-    balancer = Balancer(route(A, B, affinity=10))
+    balancer = balancer_of(route(A, B, affinity=10))
     balancer.connected("client", B, 0)
     assert balancer.order("client", 11)[0] == A
-    balancer.replace(route(A, affinity=10))
+    balancer.route = route(A, affinity=10)
     assert balancer.order("client", 1) == (A,)
 
 
-def test_remembered_clients_are_bounded() -> None:
-    balancer = Balancer(route(A, B, affinity=10))
-    for n in range(STICKY_MAX + 1):
-        balancer.connected(f"client-{n}", B, 0)
-    assert balancer.order("client-0", 0) == (A, B)
-    assert balancer.order(f"client-{STICKY_MAX}", 0)[0] == B
+def test_the_longest_silent_client_is_forgotten_when_there_is_no_room() -> None:
+    balancer = balancer_of(route(A, B, affinity=10), memory=AFFINITY_BYTES // 8192)
+    for n in range(9):
+        balancer.connected(f"client-{n}", B, n)
+    assert {balancer.order(f"client-{n}", 9)[0] for n in range(1, 9)} == {B}
+    assert balancer.order("client-0", 9) == (A, B)
+
+
+def test_proxies_that_share_memory_agree_from_the_first_connection_on() -> None:
+    one = balancer_of(route(A, B, affinity=10))
+    other = Balancer(route(C, B, A, affinity=10), one.affinities)
+    assert one.order("client", 0)[0] == other.order("client", 0)[0] == A
+
+
+def test_a_client_outside_the_source_ranges_gets_no_endpoint() -> None:
+    balancer = balancer_of(replace(route(A), source_ranges=(ip_network("10.0.0.0/8"),)))
+    assert (balancer.order("10.1.1.1", 0), balancer.order("11.1.1.1", 0)) == ((A,), ())

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from podling.proxy.services.listeners import BoundListeners, Listeners
+from podling.proxy.services.listeners import Listeners, OwnSockets
 from podling.proxy.services.routing_table import Endpoint, Frontend, Route, Table
 
 TIMEOUT = 15
@@ -55,10 +55,7 @@ async def backends() -> AsyncIterator[list[Backend]]:
 
 @pytest.fixture
 async def listeners() -> AsyncIterator[Listeners]:
-    def fail(route: Route, frontend: Frontend, instead: Frontend | None, error: OSError) -> None:
-        raise AssertionError(f"{route} {frontend} {instead} {error}")
-
-    made = Listeners(BoundListeners(), fail)
+    made = Listeners(OwnSockets(), lambda *problem: pytest.fail(str(problem)))
     yield made
     await made.close()
 
@@ -86,7 +83,7 @@ async def close(writer: asyncio.StreamWriter) -> None:
 
 async def name_of_answering(frontend: Frontend) -> str:
     async with asyncio.timeout(TIMEOUT):
-        reader, writer = await asyncio.open_connection(*frontend)
+        reader, writer = await asyncio.open_connection(*frontend[:2])
         line = await reader.readline()
         await close(writer)
     return line.decode().strip()
@@ -111,7 +108,7 @@ async def test_half_a_connection_may_end_before_the_other(
 ) -> None:
     await listeners.apply(table(frontend, backends[0].endpoint))
     async with asyncio.timeout(TIMEOUT):
-        reader, writer = await asyncio.open_connection(*frontend)
+        reader, writer = await asyncio.open_connection(*frontend[:2])
         writer.write(b"hello")
         writer.write_eof()
         assert await reader.read() == b"a\nhellobye"
@@ -124,7 +121,7 @@ async def test_what_a_client_sends_at_once_is_never_lost(
     await listeners.apply(table(frontend, refused(), backends[0].endpoint))
     for _ in range(200):
         async with asyncio.timeout(TIMEOUT):
-            reader, writer = await asyncio.open_connection(*frontend)
+            reader, writer = await asyncio.open_connection(*frontend[:2])
             writer.write(b"hello")
             writer.write_eof()
             assert await reader.read() == b"a\nhellobye"
@@ -137,7 +134,7 @@ async def test_a_slow_reader_loses_nothing(
     payload = b"x" * 5_000_000
     await listeners.apply(table(frontend, backends[0].endpoint))
     async with asyncio.timeout(TIMEOUT * 2):
-        reader, writer = await asyncio.open_connection(*frontend)
+        reader, writer = await asyncio.open_connection(*frontend[:2])
         writer.write(payload)
         writer.write_eof()
         assert await reader.readline() == b"a\n"
@@ -145,12 +142,15 @@ async def test_a_slow_reader_loses_nothing(
         await close(writer)
 
 
-async def test_a_connection_without_any_endpoint_is_ended(
+async def test_a_connection_is_refused_without_endpoints_and_reset_if_none_accepts(
     listeners: Listeners, frontend: Frontend
 ) -> None:
     await listeners.apply(table(frontend))
+    with pytest.raises(ConnectionRefusedError):
+        await asyncio.open_connection(*frontend[:2])
+    await listeners.apply(table(frontend, refused()))
     async with asyncio.timeout(TIMEOUT):
-        reader, writer = await asyncio.open_connection(*frontend)
+        reader, writer = await asyncio.open_connection(*frontend[:2])
         with pytest.raises(ConnectionResetError):
             await reader.readexactly(1)
         await close(writer)
@@ -169,7 +169,7 @@ async def test_a_reset_by_the_client_reaches_the_endpoint(
     server = await loop.create_server(Endless, "127.0.0.1", 0)
     await listeners.apply(table(frontend, Endpoint(*server.sockets[0].getsockname())))
     async with asyncio.timeout(TIMEOUT):
-        _, writer = await asyncio.open_connection(*frontend)
+        _, writer = await asyncio.open_connection(*frontend[:2])
         writer.transport.abort()
         await lost.wait()
         await close(writer)
@@ -182,11 +182,11 @@ async def test_a_removed_service_is_listened_for_no_more_but_connections_go_on(
 ) -> None:
     await listeners.apply(table(frontend, backends[0].endpoint))
     async with asyncio.timeout(TIMEOUT):
-        reader, writer = await asyncio.open_connection(*frontend)
+        reader, writer = await asyncio.open_connection(*frontend[:2])
         assert await reader.readline() == b"a\n"
         await listeners.apply({})
         with pytest.raises(ConnectionRefusedError):
-            await asyncio.open_connection(*frontend)
+            await asyncio.open_connection(*frontend[:2])
         writer.write(b"still here")
         writer.write_eof()
         assert await reader.read() == b"still herebye"
@@ -201,7 +201,7 @@ async def test_new_endpoints_take_over_without_a_new_listener(
     assert await name_of_answering(frontend) == "b"
 
 
-class Unprivileged(BoundListeners):
+class Unprivileged(OwnSockets):
     """Like the kernel towards a user who may not bind below 1024."""
 
     async def listen(self, frontend: Frontend) -> socket.socket:
@@ -213,12 +213,24 @@ class Unprivileged(BoundListeners):
 async def test_a_port_that_needs_a_privilege_is_served_high_and_said(
     backends: list[Backend],
 ) -> None:
-    said: list[tuple[Frontend, Frontend | None]] = []
-    listeners = Listeners(
-        Unprivileged(), lambda route, wanted, instead, error: said.append((wanted, instead))
-    )
+    said: list[str] = []
+    listeners = Listeners(Unprivileged(), lambda service, reason, text: said.append(text))
     low, high = Frontend(ADDRESS, 81), Frontend(ADDRESS, 10081)
     await listeners.apply(table(low, backends[0].endpoint))
-    assert said == [(low, high)]
+    assert said == [f"listening on {low} needs root; outside of pods, use {high}"]
     assert await name_of_answering(high) == "a"
+    await listeners.close()
+
+
+async def test_a_port_in_use_is_reported_once_and_served_when_it_is_free(
+    backends: list[Backend], frontend: Frontend
+) -> None:
+    said: list[str] = []
+    listeners = Listeners(OwnSockets(), lambda service, reason, text: said.append(reason))
+    wanted = table(frontend, backends[0].endpoint)
+    with socket.create_server(frontend[:2]):
+        assert not await listeners.apply(wanted)
+        assert not await listeners.apply(wanted)
+    assert await listeners.apply(wanted)
+    assert (said, await name_of_answering(frontend)) == (["ListenFailed"], "a")
     await listeners.close()

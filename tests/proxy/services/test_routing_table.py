@@ -2,9 +2,12 @@
 
 from collections.abc import Iterable
 
+import pytest
+
 from podling.kube.objects.meta import Object
 from podling.proxy.services import routing_table
-from podling.proxy.services.routing_table import Endpoint, Frontend, Table, changes
+from podling.proxy.services.announcer import announced
+from podling.proxy.services.routing_table import Endpoint, Frontend, ProxyNode, Table
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
 WEB = Frontend("127.23.0.9", 80)
@@ -12,7 +15,9 @@ WEB = Frontend("127.23.0.9", 80)
 
 def build(services: Iterable[Object], slices: Iterable[Object]) -> Table:
     return routing_table.build(
-        map(routing_table.read_service, services), map(routing_table.read_slice, slices)
+        map(routing_table.read_service, services),
+        routing_table.by_service(map(routing_table.read_slice, slices)),
+        ProxyNode("a", "10.0.0.1"),
     )
 
 
@@ -39,7 +44,7 @@ def test_an_endpoint_that_drains_is_kept_for_when_nobody_is_ready() -> None:
     assert (route.ready, route.draining) == ((), (Endpoint("127.23.65.2", 8080),))
 
 
-def test_a_service_without_endpoints_is_listened_for_all_the_same() -> None:
+def test_a_service_without_endpoints_has_an_empty_route() -> None:
     assert build([service()], [])[WEB].ready == ()
 
 
@@ -50,12 +55,12 @@ def test_slices_of_other_services_and_namespaces_do_not_count() -> None:
     assert build([service()], slices)[WEB].ready == ()
 
 
-def test_headless_and_external_services_and_udp_have_no_frontend() -> None:
-    udp = [{"name": "dns", "port": 53, "protocol": "UDP"}]
+def test_headless_and_external_services_and_sctp_have_no_frontend() -> None:
+    sctp = [{"name": "dns", "port": 53, "protocol": "SCTP"}]
     services = [
         service("headless", "None"),
         service("external", "", type="ExternalName"),
-        service("udp", ports=udp),
+        service("sctp", ports=sctp),
     ]
     assert build(services, []) == {}
 
@@ -64,9 +69,41 @@ def test_session_affinity_has_upstreams_default_time() -> None:
     assert build([service(sessionAffinity="ClientIP")], [])[WEB].affinity_seconds == 10800
 
 
-def test_only_frontends_that_come_or_go_are_opened_or_closed() -> None:
-    old = build([service(), service("gone", "127.23.0.10")], [])
-    new = build([service(), service("new", "127.23.0.11")], [endpoint_slice([endpoint("1.1.1.1")])])
-    todo = changes(old, new)
-    assert todo.opened == (Frontend("127.23.0.11", 80),)
-    assert todo.closed == (Frontend("127.23.0.10", 80),)
+def balanced(policy: str) -> tuple[Object, Object]:
+    """A Service with every way in, and its slice with a pod on each of the nodes a and b."""
+    ports = [{"name": "http", "port": 53, "protocol": "UDP", "nodePort": 30053}]
+    made = service(ports=ports, externalIPs=["10.0.0.2"], externalTrafficPolicy=policy)
+    ingress = [{"ip": "10.0.0.3"}, {"ip": "10.0.0.4", "ipMode": "Proxy"}, {"hostname": "lb"}]
+    pods = [endpoint(f"127.23.65.{n}") | {"nodeName": name} for n, name in enumerate("ab", 2)]
+    return made | {"status": {"loadBalancer": {"ingress": ingress}}}, endpoint_slice(pods)
+
+
+@pytest.mark.parametrize(("policy", "outside"), [("Cluster", (2, False)), ("Local", (1, True))])
+def test_ways_in_follow_the_external_traffic_policy(policy: str, outside: object) -> None:
+    made, found = balanced(policy)
+    assert {str(at): (len(to.ready), to.local) for at, to in build([made], [found]).items()} == {
+        "127.23.0.9:53/UDP": (2, False),
+        "10.0.0.1:30053/UDP": outside,
+        "10.0.0.2:53/UDP": outside,
+        "10.0.0.3:53/UDP": outside,
+    }
+
+
+def test_an_external_ip_cannot_take_over_a_cluster_ip() -> None:
+    thief = service("thief", "127.23.0.8", externalIPs=[WEB.address])
+    assert build([service(), thief], [])[WEB].service == "default/web"
+
+
+@pytest.mark.parametrize(
+    ("policy", "ready", "count"),
+    [("Cluster", "abcd", 1), ("Cluster", "cd", 1), ("Local", "bcd", 1), ("Local", "cd", 0)],
+)
+def test_one_ready_node_that_can_serve_an_address_announces_it(
+    policy: str, ready: str, count: int
+) -> None:
+    made, found = balanced(policy)
+    services = [routing_table.read_service(made)]
+    slices = routing_table.by_service([routing_table.read_slice(found)])
+    chosen = {node for node in "abcd" if announced(node, set(ready), services, slices)}
+    assert len(chosen) == count
+    assert chosen <= set(ready)

@@ -10,10 +10,11 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.proxy.services.listeners import BoundListeners
+from podling.proxy.services.listeners import OwnSockets
+from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.simulate.api_server import MemoryApiServer
-from tests.proxy.objects import endpoint_slice, service
+from tests.proxy.objects import endpoint, endpoint_slice, service
 
 ADDRESS = "127.1.0.3"
 """No outgoing connection of this machine takes its ports, as it might those of 127.0.0.1."""
@@ -32,10 +33,12 @@ async def test_a_service_that_cannot_be_read_costs_only_itself(
     client = Client(api, user_agent="test")
     informers = InformerFactory(client, Random(0))
     events = EventRecorder(client, "test", lambda: 0.0)
-    proxy = ServiceProxy(informers, BoundListeners(), events)
+    proxy = ServiceProxy(ProxyNode("a", ADDRESS), informers, OwnSockets(), events)
     await api.store(kinds.SERVICE, service("odd", **odd))
     strange = endpoint_slice([{"addresses": None}])
     await api.store(kinds.ENDPOINT_SLICE, strange)
+    plain = endpoint_slice([endpoint(ADDRESS)], "plain", port=1, port_name="")
+    await api.store(kinds.ENDPOINT_SLICE, plain)
     for component in (informers, proxy):
         await component.start()
     try:

@@ -1,6 +1,6 @@
-"""Which address a pod's sockets get where all pods share the machine's loopback device. Pure.
+"""Which address a pod's sockets get where it has no network namespace. Pure.
 
-Every pod has an address of its own in 127.0.0.0/8, but programs bind all addresses, or localhost:
+Every pod has an address of its own on the machine, but programs bind all addresses, or localhost:
 
 | the program says            | it gets                                                         |
 | --- | --- |
@@ -8,9 +8,9 @@ Every pod has an address of its own in 127.0.0.0/8, but programs bind all addres
 | bind 127.0.0.1:80           | the same, so that localhost is the pod's own                    |
 | bind [::]:80, IPv6 only     | some port of [::1]: its IPv4 socket is the one that counts      |
 | connect 127.0.0.1:80, ::1   | the pod's address, port 80                                      |
-| connect to any 127.x.y.z    | the pod's address as the connection's source                    |
+| connect within the cluster  | the pod's address as the connection's source                    |
 
-Port 0 is left alone: who binds that to all addresses may mean to call the outside.
+Port 0 of all addresses is left alone: the program may mean to call the outside.
 """
 
 import socket
@@ -67,18 +67,21 @@ def pack(address: Address, original: bytes) -> bytes:
 
 def to_bind(address: Address, pod: IPv4Address, *, only_ipv6: bool) -> Address | None:
     """What to bind instead; None: as the program says."""
-    if address.port == 0 or address.ip not in ANY | LOCALHOST:
+    if address.ipv4 == pod:
+        return address  # The shim may bind a port below 1024 that the container may not.
+    if address.ip not in (ANY | LOCALHOST if address.port else LOCALHOST):
         return None
-    if isinstance(address.ip, IPv6Address) and (only_ipv6 or address.ip == IPv6Address("::1")):
+    beside_ipv4 = only_ipv6 or (address.port and address.ip == IPv6Address("::1"))
+    if isinstance(address.ip, IPv6Address) and beside_ipv4:
         return Address(IPv6Address("::1"), 0)
     return address.with_ipv4(pod)
 
 
 def to_connect(address: Address, pod: IPv4Address) -> Address | None:
-    """What to connect to instead; None: as the program says."""
-    return address.with_ipv4(pod) if address.ip in LOCALHOST and address.port else None
+    """What to connect or send to instead; None: as the program says."""
+    return address.with_ipv4(pod) if address.ip in ANY | LOCALHOST and address.port else None
 
 
-def needs_source(address: Address) -> bool:
-    """Whether a connection there can have the pod's address: it leads nowhere else."""
-    return address.ipv4 is not None and address.ipv4.is_loopback
+def needs_source(address: Address, pod: IPv4Address) -> bool:
+    """Whether a connection there gets the pod's address: it stays in the cluster's /16."""
+    return address.ipv4 is not None and address.ipv4.packed[:2] == pod.packed[:2]

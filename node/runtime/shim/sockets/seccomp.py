@@ -29,11 +29,12 @@ class Numbers:
     seccomp: int
     bind: int
     connect: int
+    sendto: int
 
 
 NUMBERS: Final = {
-    "x86_64": Numbers(0xC000003E, 317, 49, 42),
-    "aarch64": Numbers(0xC00000B7, 277, 200, 203),
+    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44),
+    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206),
 }.get(os.uname().machine)
 """None: not known for this processor."""
 
@@ -45,12 +46,16 @@ class Call:
     id: int
     pid: int
     """Of the thread that calls."""
-    number: int
-    arguments: tuple[int, ...]
+    name: str
+    """bind, connect or sendto."""
+    descriptor: int
+    pointer: int
+    """With `length`: where its `struct sockaddr` is."""
+    length: int
 
 
 def watch() -> int:
-    """From here on `bind` and `connect` of this process and all that it starts wait.
+    """From here on `bind`, `connect` and `sendto` of this process and all that it starts wait.
 
     Returns the descriptor that tells of them; when its last copy closes they fail with ENOSYS.
     Without root, no exec gains privileges any more. Raises OSError.
@@ -81,7 +86,10 @@ def receive(listener: int) -> Call | None:
             return None
         raise
     call_id, pid, _, number, _, _, *arguments = struct.unpack("=QIIiIQ6Q", notification)
-    return Call(call_id, pid, number, tuple(arguments))
+    assert NUMBERS is not None
+    if number == NUMBERS.sendto:
+        return Call(call_id, pid, "sendto", arguments[0], *arguments[4:])
+    return Call(call_id, pid, "bind" if number == NUMBERS.bind else "connect", *arguments[:3])
 
 
 def proceed(listener: int, call: Call) -> None:
@@ -109,10 +117,14 @@ def _program(numbers: Numbers) -> bytes:
         struct.pack("=HBBI", *instruction)
         for instruction in (
             (load, 0, 0, 4),  # the architecture
-            (equal, 0, 3, numbers.audit),
+            (equal, 0, 7, numbers.audit),
             (load, 0, 0, 0),  # the call's number
-            (equal, 2, 0, numbers.bind),
-            (equal, 1, 0, numbers.connect),
+            (equal, 6, 0, numbers.bind),
+            (equal, 5, 0, numbers.connect),
+            (equal, 0, 3, numbers.sendto),
+            (load, 0, 0, 56),  # the length of its address: `send` has none, and does not wait
+            (equal, 2, 0, 16),
+            (equal, 1, 0, 28),
             (leave, 0, 0, _ALLOW),
             (leave, 0, 0, _NOTIFY),
         )

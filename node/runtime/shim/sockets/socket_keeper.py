@@ -1,20 +1,22 @@
 """Gives the sockets of a container the addresses that `pod_addresses` says.
 
-The shim is told of each `bind` and `connect` by the kernel. It binds a duplicate of the
-container's socket, which is the same socket, or changes the address that the call is about to use.
-A call that it cannot help goes on as the program made it.
+The kernel notifies the shim of each `bind`, `connect` and `sendto` with an address. The shim binds
+a duplicate of the container's socket, which is the same socket, or changes the address that the
+call is about to use. A call that it cannot help goes on as the program made it.
 """
 
 import asyncio
 import contextlib
+import ctypes
 import errno
 import logging
 import os
 import select
 import socket
-from collections.abc import Iterator
 from ipaddress import IPv4Address
 
+from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES
+from podling.aiokit.low_ports import actual_port
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.sockets import pod_addresses, seccomp
 from podling.node.runtime.shim.sockets.pod_addresses import Address
@@ -22,17 +24,45 @@ from podling.node.runtime.shim.sockets.seccomp import Call
 
 log = logging.getLogger(__name__)
 
-IP_BIND_ADDRESS_NO_PORT = 24
-"""linux/in.h: the port is chosen by `connect`, so that more than 28,000 connections fit."""
+
+def is_possible() -> bool:
+    """Whether the kernel notifies this process of a child's calls, and lets it read their memory.
+
+    Forks. Not so in gVisor, with Yama's ptrace_scope 2 or 3, or below another seccomp listener.
+    """
+    memory = ctypes.create_string_buffer(1)
+    ours, theirs = socket.socketpair()
+    if (pid := os.fork()) == 0:
+        try:
+            ours.close()
+            seccomp.watch()
+            theirs.send(b"!")
+            theirs.recv(1)
+        finally:
+            os._exit(0)
+    theirs.close()
+    try:
+        return bool(ours.recv(1) and linux.read_memory(pid, ctypes.addressof(memory), 1))
+    except OSError:
+        return False
+    finally:
+        ours.close()
+        os.waitpid(pid, 0)
 
 
 class SocketKeeper:
     """That of one container, from its first process's start until its last one's end."""
 
-    def __init__(self, listener: int, pod: IPv4Address) -> None:
-        """`listener`: what `seccomp.watch` returned in the container; closed here."""
+    def __init__(self, listener: int, pod: IPv4Address, *, host_network: bool) -> None:
+        """`listener`: what `seccomp.watch` returned in the container; closed here.
+
+        With `host_network`, `pod` is the node's address and localhost stays the machine's.
+        """
         self._listener = listener
         self._pod = pod
+        self._host_network = host_network
+        self._ipv4_ports: set[int] = set()
+        self._warned = False
         self._poll = select.poll()
         self._poll.register(listener, select.POLLIN)
         asyncio.get_running_loop().add_reader(listener, self._serve)
@@ -43,7 +73,7 @@ class SocketKeeper:
             call = seccomp.receive(self._listener)
             if call is not None:
                 self._decide(call)
-        elif events:  # Nobody is left who could call.
+        elif events:  # The last process has ended.
             asyncio.get_running_loop().remove_reader(self._listener)
             os.close(self._listener)
 
@@ -51,7 +81,9 @@ class SocketKeeper:
         try:
             error = self._carry_out(call)
         except (OSError, ValueError) as reason:
-            log.debug("process %d keeps the address that it wants: %s", call.pid, reason)
+            if isinstance(reason, PermissionError) and not self._warned:
+                self._warned = True
+                log.warning("sockets of pid %d do not get %s: %s", call.pid, self._pod, reason)
             error = None
         if error is None:
             seccomp.proceed(self._listener, call)
@@ -60,19 +92,23 @@ class SocketKeeper:
 
     def _carry_out(self, call: Call) -> int | None:
         """The call's errno, or None if the kernel is to carry it out. Raises OSError."""
-        descriptor, pointer, length, *_ = call.arguments
-        sockaddr = linux.read_memory(call.pid, pointer, min(length, 28))
+        sockaddr = linux.read_memory(call.pid, call.pointer, min(call.length, 28))
         wanted = pod_addresses.parse(sockaddr)
-        if wanted is None or seccomp.NUMBERS is None:
+        if wanted is None:
             return None
-        if call.number == seccomp.NUMBERS.bind:
-            with _duplicate(call.pid, descriptor) as own:
+        if call.name == "bind":
+            if self._host_network and wanted.ip in pod_addresses.LOCALHOST:
+                return None
+            with contextlib.suppress(PermissionError), _duplicate(call) as own:
                 return self._bind(own, wanted)
-        if pod_addresses.needs_source(wanted) or wanted.ip in pod_addresses.LOCALHOST:
-            with _duplicate(call.pid, descriptor) as own:
-                self._bind_source(own)
-            if found := pod_addresses.to_connect(wanted, self._pod):
-                linux.write_memory(call.pid, pointer, pod_addresses.pack(found, sockaddr))
+            found = self._bind_blindly(wanted)
+        else:
+            found = _translated(self._destination(wanted, call))
+            if call.name == "connect" and pod_addresses.needs_source(found, self._pod):
+                with contextlib.suppress(OSError), _duplicate(call) as own:
+                    self._bind_source(own)
+        if found != wanted:
+            linux.write_memory(call.pid, call.pointer, pod_addresses.pack(found, sockaddr))
         return None
 
     def _bind(self, own: socket.socket, wanted: Address) -> int | None:
@@ -80,31 +116,67 @@ class SocketKeeper:
             own.getsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY)
         )
         found = pod_addresses.to_bind(wanted, self._pod, only_ipv6=only_ipv6)
-        if found is None:
+        if found is None or own.family not in (socket.AF_INET, socket.AF_INET6):
             return None
         try:
-            own.bind((str(found.ip), found.port))
+            own.bind((str(found.ip), _translated(found).port))
         except OSError as error:
             return error.errno or errno.EINVAL
         return 0
 
+    def _bind_blindly(self, wanted: Address) -> Address:
+        """Where sockets cannot be duplicated, as in Docker without CAP_SYS_PTRACE.
+
+        A socket of IPv6 is taken to be IPv6 only if one of IPv4 was bound to its port before.
+        """
+        if wanted.ip.version == 4:
+            self._ipv4_ports.add(wanted.port)
+        found = pod_addresses.to_bind(wanted, self._pod, only_ipv6=wanted.port in self._ipv4_ports)
+        return _translated(found or wanted)
+
+    def _destination(self, wanted: Address, call: Call) -> Address:
+        found = pod_addresses.to_connect(wanted, self._pod)
+        if found is None:
+            return wanted
+        pod, port = str(self._pod), wanted.port
+        if call.name == "sendto":  # It may be the reply to a client on the machine's localhost.
+            return found if _is_bound(pod, port, "UDP") else wanted
+        if self._host_network:
+            only_node = _is_bound(pod, port, "TCP") and not _is_bound("127.0.0.1", port, "TCP")
+            return found if only_node else wanted
+        return found
+
     def _bind_source(self, own: socket.socket) -> None:
         """Unless the program has bound it, or it is connected already."""
-        if own.getsockname()[1]:
-            return
-        mapped = f"::ffff:{self._pod}" if own.family == socket.AF_INET6 else str(self._pod)
-        own.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
-        with contextlib.suppress(OSError):
+        if own.family in (socket.AF_INET, socket.AF_INET6) and not own.getsockname()[1]:
+            mapped = f"::ffff:{self._pod}" if own.family == socket.AF_INET6 else str(self._pod)
+            own.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
             own.bind((mapped, 0))
 
 
-@contextlib.contextmanager
-def _duplicate(thread: int, descriptor: int) -> Iterator[socket.socket]:
-    """The socket that another process has at `descriptor`."""
-    process = os.pidfd_open(process_table.process_of(thread))
+def _is_bound(address: str, port: int, protocol: str) -> bool:
+    with socket.socket(type=SOCKET_TYPES[protocol]) as trial:
+        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, protocol == "TCP")
+        try:
+            trial.bind((address, actual_port(address, port)))
+        except OSError as error:
+            return error.errno == errno.EADDRINUSE
+    return False
+
+
+def _translated(address: Address) -> Address:
+    return Address(address.ip, actual_port(str(address.ipv4), address.port))
+
+
+def _duplicate(call: Call) -> socket.socket:
+    """The socket that the call is about."""
+    process = os.pidfd_open(process_table.process_of(call.pid))
     try:
-        own = socket.socket(fileno=linux.get_descriptor(process, descriptor))
+        descriptor = linux.get_descriptor(process, call.descriptor)
     finally:
         os.close(process)
-    with own:
-        yield own
+    try:
+        return socket.socket(fileno=descriptor)
+    except OSError:  # It is not a socket.
+        os.close(descriptor)
+        raise

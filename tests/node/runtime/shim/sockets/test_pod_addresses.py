@@ -36,12 +36,12 @@ print(socket.create_connection((sys.argv[1], int(sys.argv[2]))).recv(100).decode
 @pytest.mark.parametrize(
     ("ip", "only_ipv6", "bound", "connected"),
     [
-        ("0.0.0.0", False, "127.1.70.2", None),
+        ("0.0.0.0", False, "127.1.70.2", "127.1.70.2"),
         ("127.0.0.1", False, "127.1.70.2", "127.1.70.2"),
         ("127.1.70.3", False, None, None),
         ("10.1.2.3", False, None, None),
-        ("::", False, "::ffff:127.1.70.2", None),
-        ("::", True, "::1", None),
+        ("::", False, "::ffff:127.1.70.2", "::ffff:127.1.70.2"),
+        ("::", True, "::1", "::ffff:127.1.70.2"),
         ("::1", True, "::1", "::ffff:127.1.70.2"),
         ("::ffff:127.0.0.1", False, "::ffff:127.1.70.2", "::ffff:127.1.70.2"),
     ],
@@ -54,7 +54,6 @@ def test_all_addresses_and_localhost_are_the_pod_s_own(
     assert (found and str(found.ip)) == (bound and str(ip_address(bound)))
     found = pod_addresses.to_connect(address, POD)
     assert (found and str(found.ip)) == (connected and str(ip_address(connected)))
-    assert pod_addresses.to_bind(Address(address.ip, 0), POD, only_ipv6=only_ipv6) is None
 
 
 @pytest.mark.parametrize(
@@ -136,3 +135,20 @@ except OSError as error:
         "a", ExecSpec(("python3", "-c", script), {"PATH": PATH}, "/")
     )
     assert json.loads(result.stdout) == 98, result.stderr
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "s = create_server(('localhost', 0)); create_connection(('localhost', s.getsockname()[1]))",
+        "s = create_server(('', PORT)); create_connection(('0.0.0.0', PORT))",
+        "s = socket(type=SOCK_DGRAM); s.bind(('', PORT)); s.settimeout(30);"
+        "socket(type=SOCK_DGRAM).sendto(b'!', ('localhost', PORT)); s.recv(1)",
+        "s = socket(type=SOCK_DGRAM); s.bind(('', 0)); assert s.getsockname()[0] == '0.0.0.0'",
+    ],
+)
+async def test_a_pod_finds_its_own_sockets(watcher: Watcher, port: int, script: str) -> None:
+    await watcher.client.start_process("a", spec("sleep", "1000", address=str(POD)))
+    argv = ("python3", "-c", f"from socket import *; PORT = {port}; {script}; print('found')")
+    result = await watcher.client.exec("a", ExecSpec(argv, {"PATH": PATH}, "/"))
+    assert result.stdout == b"found\n", result.stderr

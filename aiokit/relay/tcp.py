@@ -8,17 +8,15 @@ other, or sockets would pile up half-closed.
 """
 
 import asyncio
-import logging
+import contextlib
 import socket
 import struct
 from collections.abc import Callable
 from typing import cast
 
+from podling.aiokit.low_ports import actual_port
+from podling.aiokit.relay.destinations import Address, Destinations, SourceSockets
 from podling.aiokit.tasks import TaskSet
-from podling.proxy.services.balancer import Balancer
-from podling.proxy.services.routing_table import Endpoint
-
-log = logging.getLogger(__name__)
 
 DIAL_SECONDS = 2.0
 """How long one endpoint may take to accept before the next is tried."""
@@ -28,11 +26,28 @@ RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 """socket(7), SO_LINGER: on, zero seconds. A cut answer must not look like a whole one."""
 
 
-def _reset(transport: asyncio.Transport) -> None:
+def reset(transport: asyncio.Transport) -> None:
     """End the connection with RST rather than FIN."""
     connection = transport.get_extra_info("socket")
-    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
+    if connection is not None:
+        with contextlib.suppress(OSError):  # It is closed already.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
     transport.abort()
+
+
+async def dial(protocol: asyncio.Protocol, endpoint: Address, source: socket.socket | None) -> None:
+    """Connect `protocol` to `endpoint`, from `source` if given. Raises OSError, also on timeout."""
+    loop = asyncio.get_running_loop()
+    host, port = endpoint[0], actual_port(*endpoint)
+    async with asyncio.timeout(DIAL_SECONDS):
+        if source is None:
+            await loop.create_connection(lambda: protocol, host, port)
+            return
+        with contextlib.ExitStack() as undo:
+            undo.enter_context(source).setblocking(False)
+            await loop.sock_connect(source, (host, port))
+            undo.pop_all()
+        await loop.create_connection(lambda: protocol, sock=source)
 
 
 class _Side(asyncio.Protocol):
@@ -73,7 +88,7 @@ class _Side(asyncio.Protocol):
         if peer is None or peer.transport is None:
             return
         if exc is not None or not self._ended:
-            _reset(peer.transport)
+            reset(peer.transport)
         else:
             peer.transport.close()  # what is buffered still goes out
 
@@ -81,8 +96,15 @@ class _Side(asyncio.Protocol):
 class ClientSide(_Side):
     """A client's connection to a frontend; it dials an endpoint as soon as it is made."""
 
-    def __init__(self, balancer: Balancer, dials: TaskSet, ended: "Callable[[ClientSide], None]"):
-        self._balancer = balancer
+    def __init__(
+        self,
+        destinations: Destinations,
+        sources: SourceSockets,
+        dials: TaskSet,
+        ended: "Callable[[ClientSide], None]",
+    ) -> None:
+        self._destinations = destinations
+        self._sources = sources
         self._dials = dials
         self._ended_callback = ended
         self._dial: asyncio.Task[None] | None = None
@@ -93,8 +115,11 @@ class ClientSide(_Side):
         super().connection_made(transport)
         assert self.transport is not None
         self.transport.pause_reading()
-        client = transport.get_extra_info("peername")[0]
-        self._dial = self._dials.spawn(self._connect(client), name="dial")
+        client = transport.get_extra_info("peername")
+        if client is None:  # reset before it was accepted
+            self.transport.abort()
+        else:
+            self._dial = self._dials.spawn(self._connect(client[0]), name="dial")
 
     def data_received(self, data: bytes) -> None:
         if self.peer is None and self.transport is not None:
@@ -117,25 +142,22 @@ class ClientSide(_Side):
 
     def abort(self) -> None:
         if self.transport is not None:
-            _reset(self.transport)
+            reset(self.transport)
 
     async def _connect(self, client: str) -> None:
         loop = asyncio.get_running_loop()
-        for endpoint in self._balancer.order(client, loop.time()):
-            if await self._try(endpoint):
-                self._balancer.connected(client, endpoint, loop.time())
+        for endpoint in self._destinations.order(client, loop.time()):
+            if await self._try(client, endpoint):
+                self._destinations.connected(client, endpoint, loop.time())
                 return
-        log.debug("no endpoint of %s takes a connection", self._balancer.route.service)
         self.abort()
 
-    async def _try(self, endpoint: Endpoint) -> bool:
-        loop = asyncio.get_running_loop()
+    async def _try(self, client: str, endpoint: Address) -> bool:
         upstream = _Side()
         upstream.peer = self
         try:
-            async with asyncio.timeout(DIAL_SECONDS):
-                await loop.create_connection(lambda: upstream, endpoint.address, endpoint.port)
-        except (OSError, TimeoutError):
+            await dial(upstream, endpoint, self._sources(socket.SOCK_STREAM, client, endpoint[0]))
+        except OSError:
             upstream.peer = None
             return False
         if self.transport is None:  # the client has gone meanwhile

@@ -1,0 +1,30 @@
+"""Ports below 1024 for an ordinary user, who may not bind them.
+
+At the loopback addresses of pods and Services such a port is 10000 higher: 80 is at 10080. Every
+part of Podling that binds or connects there translates, so manifests and programs still say 80.
+"""
+
+import functools
+import socket
+
+PRIVILEGED_BELOW = 1024
+HIGH_PORT_OFFSET = 10_000
+
+
+def actual_port(address: str, port: int) -> int:
+    """Where `port` of `address` really is. 127.0.0.0/16 is the machine's, and never translated."""
+    in_cluster = address.startswith("127.") and not address.startswith("127.0.")
+    if 0 < port < PRIVILEGED_BELOW and in_cluster and _is_denied(port):
+        return port + HIGH_PORT_OFFSET
+    return port
+
+
+@functools.cache
+def _is_denied(port: int) -> bool:
+    with socket.socket() as trial:
+        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            trial.bind(("127.0.0.1", port))
+        except OSError as error:
+            return isinstance(error, PermissionError)
+    return False

@@ -1,0 +1,4 @@
+"""Relays TCP connections and UDP flows from a listening socket to endpoints.
+
+Services and host ports are built on it. Which endpoint a client gets is the caller's decision.
+"""

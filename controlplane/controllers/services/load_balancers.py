@@ -1,0 +1,107 @@
+"""Gives every Service of type LoadBalancer an address of the cluster's pool, as MetalLB does.
+
+The Service's status is the only record. One with a `loadBalancerClass` is left to that class, and
+one with an address from elsewhere to the controller that wrote it.
+"""
+
+from collections.abc import Collection
+from ipaddress import IPv4Network
+
+from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.relations import Subscriptions
+from podling.kube import kinds
+from podling.kube.control.event_recorder import NORMAL, WARNING
+from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+
+class AllocationError(Exception):
+    """The Service gets no address; the text says why."""
+
+
+def plan_address(service: Object, pool: IPv4Network, taken: Collection[str]) -> str | None:
+    """The address to write into the status; None: leave it. Raises AllocationError."""
+    spec, current = service["spec"], _ingress(service)
+    requested = spec.get("loadBalancerIP")
+    if not _is_ours(service) or (current and (not requested or requested in current)):
+        return None
+    addresses = [str(address) for address in pool.hosts()]
+    if current and current[0] not in addresses:
+        return None
+    if requested and requested not in addresses:
+        raise AllocationError(f"loadBalancerIP {requested} is not in the pool {pool}")
+    if requested in taken:
+        raise AllocationError(f"loadBalancerIP {requested} belongs to another Service")
+    free = requested or next((address for address in addresses if address not in taken), None)
+    if free is None:
+        raise AllocationError(f"all addresses of the pool {pool} are in use")
+    return str(free)
+
+
+def _is_ours(service: Object) -> bool:
+    spec = service["spec"]
+    return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass")
+
+
+def _ingress(service: Object) -> list[str]:
+    points = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    return [point.get("ip") or "" for point in points]
+
+
+class LoadBalancerController:
+    """Reconciles the keys of Services, one at a time."""
+
+    name = "load-balancers"
+
+    def __init__(self, context: ControllerContext, pool: IPv4Network) -> None:
+        self._context = context
+        self._pool = pool
+        self._services = context.informers.informer(kinds.SERVICE)
+        #: Given out, though the cache may not show it yet; by key.
+        self._given: dict[str, str] = {}
+        #: Services without an address, and why.
+        self._waiting: dict[str, str] = {}
+        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._subscriptions = Subscriptions()
+
+    async def start(self) -> None:
+        await self._subscriptions.add(self._services, self._changed)
+        await self._reconciler.start()
+
+    async def stop(self) -> None:
+        self._subscriptions.end()
+        await self._reconciler.stop()
+
+    def _changed(self, key: str) -> None:
+        for each in (key, *self._waiting):  # An address may have become free.
+            self._reconciler.enqueue(each)
+
+    async def _reconcile(self, key: str) -> Result:
+        service, reported = self._services.get(key), self._waiting.pop(key, None)
+        if service is None or not _is_ours(service):
+            self._given.pop(key, None)
+            return DONE
+        taken = {address for other, address in self._given.items() if other != key}
+        taken.update(address for other in self._services.objects() for address in _ingress(other))
+        try:
+            address = plan_address(service, self._pool, taken)
+        except AllocationError as error:
+            self._waiting[key] = str(error)
+            if reported != str(error):
+                self._context.recorder.event(service, WARNING, "AllocationFailed", str(error))
+            return DONE
+        if address is not None:
+            self._given[key] = address
+            await self._assign(service, address)
+        return DONE
+
+    async def _assign(self, service: Object, address: str) -> None:
+        patch = {
+            "metadata": {"resourceVersion": service["metadata"]["resourceVersion"]},
+            "status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}},
+        }
+        await self._context.client.patch(
+            kinds.SERVICE, meta.name(service), patch, meta.namespace(service), subresource="status"
+        )
+        self._context.recorder.event(service, NORMAL, "IPAllocated", f"Assigned IP {address}")

@@ -1,0 +1,54 @@
+"""`hostPort`: a port of the node that leads to a port of one pod."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from podling.aiokit import addresses
+from podling.aiokit.low_ports import actual_port
+from podling.aiokit.relay.destinations import OneDestination, SourceSockets
+from podling.aiokit.relay.relays import Relays, Serving
+
+ANY = "0.0.0.0"
+
+
+class HostPort(NamedTuple):
+    protocol: str
+    """TCP or UDP."""
+    host_ip: str
+    """Empty or 0.0.0.0: the node's."""
+    host_port: int
+    container_port: int
+
+
+class HostPorts:
+    """The listeners of all pods of a node."""
+
+    def __init__(self, node_address: str, sources: SourceSockets) -> None:
+        """`node_address`: empty if all addresses of the machine are the node's."""
+        self._node_address = node_address or ANY
+        self._sources = sources
+        self._serving: dict[str, list[Serving]] = {}
+        self._relays = Relays("host-ports")
+
+    async def open(self, sandbox_id: str, pod: str, ports: Iterable[HostPort]) -> None:
+        """Lead all of them to the address `pod`, or none; the OSError names the port."""
+        for protocol, host_ip, host_port, container_port in ports:
+            address = self._node_address if host_ip in ("", ANY) else host_ip
+            try:
+                listener = addresses.listen(address, actual_port(address, host_port), protocol)
+            except OSError as error:
+                self.release(sandbox_id)
+                text = f"cannot open hostPort {address}:{host_port}/{protocol}: {error.strerror}"
+                raise OSError(error.errno, text) from None
+            destination = OneDestination((pod, container_port))
+            serving = await self._relays.serve(listener, destination, self._sources)
+            self._serving.setdefault(sandbox_id, []).append(serving)
+
+    def release(self, sandbox_id: str) -> None:
+        for serving in self._serving.pop(sandbox_id, ()):
+            serving.close()
+
+    async def close(self) -> None:
+        for sandbox_id in list(self._serving):
+            self.release(sandbox_id)
+        await self._relays.close()

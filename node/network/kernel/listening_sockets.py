@@ -1,0 +1,43 @@
+"""The sockets that wait for clients (sock_diag(7)): what `ss -lntu` shows. Needs no privilege."""
+
+import contextlib
+import socket
+import struct
+from collections.abc import Iterator
+
+from podling.node.network.kernel import netlink
+
+_BY_FAMILY = 20
+_STATES = {"TCP": (socket.IPPROTO_TCP, 1 << 10), "UDP": (socket.IPPROTO_UDP, 1 << 7)}
+"""TCP_LISTEN, and TCP_CLOSE, which is the state of a UDP socket that is not connected."""
+_MAPPED = bytes(10) + b"\xff\xff"
+
+
+def listening() -> Iterator[tuple[str, int, str]]:
+    """IPv4 address, port and protocol of each; one on all addresses of IPv6 counts as 0.0.0.0."""
+    with netlink.connect(netlink.SOCK_DIAG) as connection:
+        for protocol, (number, states) in _STATES.items():
+            for family in (socket.AF_INET, socket.AF_INET6):
+                query = struct.pack("=BBxxI48x", family, number, states)
+                message = netlink.Message(_BY_FAMILY, netlink.DUMP, query)
+                try:
+                    replies = netlink.request(connection, "list sockets", message)
+                    found = [(reply[8:24], int.from_bytes(reply[4:6])) for reply in replies]
+                except FileNotFoundError:  # a kernel without this protocol's diag module
+                    found = list(_from_proc(protocol, family, states))
+                for address, port in found:
+                    if family == socket.AF_INET:
+                        yield socket.inet_ntoa(address[:4]), port, protocol
+                    elif address.startswith(_MAPPED) or not any(address):
+                        yield socket.inet_ntoa(address[12:]), port, protocol
+
+
+def _from_proc(protocol: str, family: int, states: int) -> Iterator[tuple[bytes, int]]:
+    """Slower, as it has all connections too; addresses are 32-bit words in native byte order."""
+    path = f"/proc/net/{protocol.lower()}{'6' if family == socket.AF_INET6 else ''}"
+    with contextlib.suppress(FileNotFoundError), open(path) as table:
+        for row in map(str.split, table.readlines()[1:]):
+            if 1 << int(row[3], 16) & states:
+                words, _, port = row[1].partition(":")
+                numbers = [int(words[at : at + 8], 16) for at in range(0, len(words), 8)]
+                yield struct.pack(f"={len(numbers)}I", *numbers), int(port, 16)

@@ -1,0 +1,78 @@
+"""Network namespaces (network_namespaces(7)), held by descriptors and never by a mount.
+
+So a namespace ends with the last process that holds it, however that ends, and takes its links
+along. Only the calling thread enters one; a socket stays in the namespace in which it was made.
+"""
+
+import contextlib
+import ctypes
+import os
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+_CLONE_NEWNET = 0x40000000
+_CURRENT = "/proc/thread-self/ns/net"
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+class Namespace:
+    """An open network namespace."""
+
+    def __init__(self, descriptor: int) -> None:
+        self.descriptor = descriptor
+
+    @classmethod
+    def open(cls, path: str) -> "Namespace":
+        return cls(os.open(path, os.O_RDONLY))
+
+    @classmethod
+    def create(cls) -> "Namespace":
+        with _returning():
+            _check(_libc.unshare(_CLONE_NEWNET), "create a network namespace")
+            return cls.open(_CURRENT)
+
+    @property
+    def path(self) -> str:
+        """Where other processes can open it, until it is closed here."""
+        return f"/proc/{os.getpid()}/fd/{self.descriptor}"
+
+    @property
+    def is_current(self) -> bool:
+        return os.path.samefile(self.descriptor, _CURRENT)
+
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        """Never await inside: other tasks would run in the namespace."""
+        with _returning():
+            _enter(self.descriptor)
+            yield
+
+    def close(self) -> None:
+        os.close(self.descriptor)
+
+
+def set_sysctls(values: Mapping[str, object]) -> None:
+    """Of the current namespace, by path below /proc/sys/net; those the kernel lacks are skipped."""
+    for name, value in values.items():
+        with contextlib.suppress(FileNotFoundError):
+            Path("/proc/sys/net", name).write_text(str(value))
+
+
+@contextlib.contextmanager
+def _returning() -> Iterator[None]:
+    with contextlib.closing(Namespace.open(_CURRENT)) as before:
+        _enter(before.descriptor)  # Root of a user namespace may be able to leave, but not return.
+        try:
+            yield
+        finally:
+            _enter(before.descriptor)
+
+
+def _enter(descriptor: int) -> None:
+    _check(_libc.setns(descriptor, _CLONE_NEWNET), "enter a network namespace")
+
+
+def _check(result: int, what: str) -> None:
+    if result != 0:
+        number = ctypes.get_errno()
+        raise OSError(number, f"cannot {what}: {os.strerror(number)}")

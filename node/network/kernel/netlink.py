@@ -1,0 +1,84 @@
+"""Requests and replies of netlink(7). Numbers: linux/netlink.h."""
+
+import os
+import socket
+import struct
+from collections.abc import Iterator
+from typing import NamedTuple
+
+ROUTE, SOCK_DIAG, NETFILTER = 0, 4, 12
+ACK, DUMP = 0x4, 0x300
+REPLACE, EXCLUSIVE, CREATE, APPEND = 0x100, 0x200, 0x400, 0x800
+
+_REQUEST = 0x1
+_ERROR, _DONE = 2, 3
+_NESTED = 0x8000
+_HEADER = struct.Struct("=IHHII")
+_REPLY_MAX = 1 << 16
+
+
+class Message(NamedTuple):
+    """One request."""
+
+    type: int
+    flags: int
+    payload: bytes
+
+
+def connect(protocol: int) -> socket.socket:
+    """A socket for the calling thread's network namespace, which it keeps alive."""
+    return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, protocol)
+
+
+def request(connection: socket.socket, what: str, *messages: Message) -> list[bytes]:
+    """The payloads of the replies. Raises OSError, whose text begins with `what`.
+
+    The kernel queues its replies within our own system calls, so there is never one to wait for.
+    """
+    connection.send(
+        b"".join(
+            _HEADER.pack(_HEADER.size + len(payload), kind, flags | _REQUEST, 0, 0) + payload
+            for kind, flags, payload in messages
+        )
+    )
+    replies = list(_replies(connection))
+    for kind, payload in replies:
+        if kind in (_ERROR, _DONE) and (number := -struct.unpack_from("=i", payload)[0]) > 0:
+            raise OSError(number, f"cannot {what}: {os.strerror(number)}")
+    return [payload for kind, payload in replies if kind not in (_ERROR, _DONE)]
+
+
+def attribute(kind: int, value: bytes | str | int) -> bytes:
+    """An integer has 32 bits in the machine's byte order."""
+    if isinstance(value, str):
+        value = os.fsencode(value) + b"\0"
+    elif isinstance(value, int):
+        value = struct.pack("=I", value)
+    return struct.pack("=HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)
+
+
+def nested(kind: int, *children: bytes) -> bytes:
+    return attribute(kind | _NESTED, b"".join(children))
+
+
+def attributes(data: bytes) -> dict[int, bytes]:
+    """The values of a sequence of attributes, by type."""
+    found, at = {}, 0
+    while at < len(data):
+        length, kind = struct.unpack_from("=HH", data, at)
+        found[kind & ~_NESTED] = data[at + 4 : at + length]
+        at += length + -length % 4
+    return found
+
+
+def _replies(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
+    while True:
+        try:
+            data = connection.recv(_REPLY_MAX)
+        except BlockingIOError:
+            return
+        at = 0
+        while at < len(data):
+            length, kind, *_ = _HEADER.unpack_from(data, at)
+            yield kind, data[at + _HEADER.size : at + length]
+            at += length + -length % 4

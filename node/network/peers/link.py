@@ -1,0 +1,181 @@
+"""One TLS connection between two nodes, which carries all traffic between their pods.
+
+The caller's identity travels as its pod address. The peer's certificate names its Node, that Node
+has a pod range, and only sources in that range are accepted; the called pod sees that source. The
+peer reaches only sockets that were announced to it, so nothing else of this machine's loopback.
+"""
+
+import asyncio
+import itertools
+import logging
+import socket
+import struct
+from collections import OrderedDict
+from functools import partial
+from ipaddress import IPv4Address
+from typing import cast
+
+from podling.aiokit import addresses
+from podling.aiokit.relay.tcp import dial
+from podling.aiokit.tasks import TaskSet
+from podling.node.network.peers import frames
+from podling.node.network.peers.frames import Address, Listener, Type
+from podling.node.network.peers.mirrors import Mirrors
+from podling.node.network.peers.peer_network import OnProblem, Peer
+from podling.node.network.peers.streams import WINDOW, Stream
+
+log = logging.getLogger(__name__)
+
+PING_SECONDS = 1.0
+PINGS_MISSED = 8
+"""Then the link ends, and with it its mirrors: Services go to the endpoints that are left."""
+UDP_CLIENTS_MAX = 4096
+
+
+class Link(asyncio.Protocol):
+    """Either end."""
+
+    _transport: asyncio.Transport
+
+    def __init__(self, own: Peer, peer: Peer, on_problem: OnProblem) -> None:
+        self._own = own
+        self._peer = peer
+        self._on_problem = on_problem
+        self._decoder = frames.Decoder()
+        self._mirrors = Mirrors(self._call, self._send_datagram)
+        self._announced: frozenset[Listener] = frozenset()
+        self._streams: dict[int, Stream] = {}
+        self._numbers = itertools.count(1 if own.name < peer.name else 2, 2)
+        self._udp_clients: OrderedDict[Address, Address] = OrderedDict()
+        """Those that may get replies: as the peer knows them -> as they are."""
+        self._silence = 0
+        self._closed = asyncio.Event()
+        self._tasks = TaskSet(f"link-{peer.name}")
+        self.authenticated = False
+
+    async def run(self) -> None:
+        """Keep it alive; returns when it has ended. To cancel this ends it."""
+        self._tasks.spawn(self._ping(), name="ping")
+        try:
+            await self._closed.wait()
+        finally:
+            self.close()
+            await self._tasks.close()
+
+    def announce(self, listeners: frozenset[Listener]) -> None:
+        """Let the peer reach these sockets of this node's pods."""
+        if listeners != self._announced:
+            self._announced = listeners
+            self._send(0, Type.LISTENERS, frames.pack_listeners(listeners))
+
+    def close(self) -> None:
+        if not self._closed.is_set():
+            self._closed.set()
+            self._mirrors.close()
+            for stream in list(self._streams.values()):
+                stream.abort()
+            self._transport.abort()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        subject = {
+            pair for part in transport.get_extra_info("peercert")["subject"] for pair in part
+        }
+        name = ("commonName", f"system:node:{self._peer.name}")
+        self.authenticated = {name, ("organizationName", "system:nodes")} <= subject
+        if not self.authenticated:
+            self.close()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if self.authenticated:
+            self.close()
+
+    def data_received(self, data: bytes) -> None:
+        self._silence = 0
+        if self._closed.is_set():
+            return
+        try:
+            for kind, number, payload in self._decoder.feed(data):
+                self._receive(kind, number, payload)
+        except (ValueError, struct.error) as error:
+            log.warning("ending the link to %s: %s", self._peer.name, error)
+            self.close()
+
+    def _receive(self, kind: int, number: int, payload: bytearray) -> None:
+        if kind == Type.OPEN:
+            source, destination, _ = frames.unpack_ends(payload)
+            self._check_owner(source[0])
+            self._tasks.spawn(self._dial(self._add(number), source[0], destination), name="dial")
+        elif kind == Type.DATAGRAM:
+            self._receive_datagram(*frames.unpack_ends(payload))
+        elif kind == Type.LISTENERS:
+            self._mirror(frames.unpack_listeners(payload))
+        elif (stream := self._streams.get(number)) is not None:
+            stream.receive(kind, payload)
+
+    def _mirror(self, listeners: set[Listener]) -> None:
+        for address, _, _ in listeners:
+            self._check_owner(address)
+        for (address, port, protocol), error in self._mirrors.replace(listeners).items():
+            self._on_problem(
+                "PodPortUnreachable",
+                f"{address}:{port}/{protocol} on {self._peer.name} cannot be reached from this "
+                f"node, which has to bind that address and port: {error.strerror}",
+            )
+
+    def _call(self, client: socket.socket, source: Address, destination: Address) -> None:
+        number = next(self._numbers) % (1 << 32)
+        stream = self._add(number)
+        self._send(number, Type.OPEN, frames.pack_ends(self._identity(source), destination))
+        loop = asyncio.get_running_loop()
+        self._tasks.spawn(loop.connect_accepted_socket(lambda: stream, client), name="accept")
+
+    async def _dial(self, stream: Stream, source: str, destination: Address) -> None:
+        try:
+            if (*destination, "TCP") not in self._announced:
+                raise ConnectionRefusedError
+            await dial(stream, destination, addresses.bind_source(socket.socket(), source))
+        except OSError as error:
+            stream.connection_lost(error)
+
+    def _add(self, number: int) -> Stream:
+        if number in self._streams:
+            raise ValueError(f"stream {number} is open already")
+        stream = Stream(partial(self._send, number), lambda: self._streams.pop(number, None))
+        self._streams[number] = stream
+        return stream
+
+    def _send_datagram(self, data: bytes, source: Address, destination: Address) -> None:
+        identity = self._identity(source)
+        self._udp_clients[identity] = source
+        self._udp_clients.move_to_end(identity)
+        if len(self._udp_clients) > UDP_CLIENTS_MAX:
+            self._udp_clients.popitem(last=False)
+        if self._transport.get_write_buffer_size() < 2 * WINDOW:
+            self._send(0, Type.DATAGRAM, frames.pack_ends(identity, destination) + data)
+
+    def _receive_datagram(self, source: Address, destination: Address, data: bytearray) -> None:
+        self._check_owner(source[0])
+        if destination in self._udp_clients or (*destination, "UDP") in self._announced:
+            self._mirrors.send(data, source, self._udp_clients.get(destination, destination))
+
+    def _identity(self, source: Address) -> Address:
+        """A caller that is no pod has the node's address in its pod range."""
+        pods = self._own.pods
+        return source if IPv4Address(source[0]) in pods else (str(pods[1]), source[1])
+
+    def _check_owner(self, address: str) -> None:
+        if IPv4Address(address) not in self._peer.pods:
+            raise ValueError(f"{address} is not in its pod range {self._peer.pods}")
+
+    def _send(self, number: int, kind: Type, payload: bytes) -> None:
+        if not self._transport.is_closing():
+            self._transport.write(frames.HEADER.pack(kind, number, len(payload)) + payload)
+
+    async def _ping(self) -> None:
+        while self._silence < PINGS_MISSED:
+            self._send(0, Type.PING, b"")
+            self._silence += 1
+            await asyncio.sleep(PING_SECONDS)
+        log.warning("ending the link to %s, which is silent", self._peer.name)
+        self.close()

@@ -1,0 +1,181 @@
+"""Pods of other machines without root: a `Link` to each peer. The lower name dials."""
+
+import asyncio
+import functools
+import logging
+import socket
+import ssl
+from collections.abc import Collection, Iterable
+from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
+from typing import NamedTuple
+
+from podling.aiokit import addresses
+from podling.aiokit.tasks import TaskSet
+from podling.kube import kinds
+from podling.kube.control.informer import InformerFactory
+from podling.kube.objects.meta import Object
+from podling.node.network.kernel.listening_sockets import listening
+from podling.node.network.peers.frames import Listener
+from podling.node.network.peers.link import Link
+from podling.node.network.peers.peer_network import PORT, RETRY_SECONDS, OnProblem, Peer
+
+log = logging.getLogger(__name__)
+
+SCAN_SECONDS = 0.1
+"""A server of a pod can be reached from other machines this long after it listens, at most."""
+HANDSHAKE_SECONDS = 5.0
+
+
+class NodeCredentials(NamedTuple):
+    """PEM files; read for each connection, as certificates rotate."""
+
+    certificate: Path
+    key: Path
+    authority: Path
+
+    def context(self, *, server: bool) -> ssl.SSLContext:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False  # `Link` checks the node's name.
+        context.verify_mode = ssl.CERT_REQUIRED
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+        context.load_cert_chain(self.certificate, self.key)
+        context.load_verify_locations(self.authority)
+        return context
+
+
+def read_endpoints(endpoint_slice: Object) -> list[Listener]:
+    """Where an EndpointSlice expects servers."""
+    return [
+        (address, port["port"], port.get("protocol") or "TCP")
+        for port in endpoint_slice.get("ports") or ()
+        if port.get("port") and endpoint_slice.get("addressType") == "IPv4"
+        for endpoint in endpoint_slice.get("endpoints") or ()
+        for address in endpoint["addresses"]
+    ]
+
+
+def pod_listeners(
+    pods: IPv4Network, sockets: Collection[Listener], endpoints: Iterable[Listener]
+) -> frozenset[Listener]:
+    """Which of the machine's listening `sockets` are those of pods.
+
+    Where a bind to 0.0.0.0 cannot be redirected, only a Service's `endpoints` tell whose it is.
+    """
+    wildcards = (one for one in endpoints if ("0.0.0.0", *one[1:]) in sockets)
+    return frozenset(one for one in (*sockets, *wildcards) if IPv4Address(one[0]) in pods)
+
+
+class Links:
+    """The `Backend` of a node in loopback mode."""
+
+    _own: Peer
+    _on_problem: OnProblem
+
+    def __init__(self, credentials: NodeCredentials, informers: InformerFactory) -> None:
+        self._credentials = credentials
+        self._slices = informers.informer(kinds.ENDPOINT_SLICE)
+        self._endpoints = functools.cache(self._read_endpoints)
+        self._peers: dict[str, Peer] = {}
+        """By address."""
+        self._links: dict[Peer, Link] = {}
+        self._tasks = TaskSet("links")
+        self._listener: socket.socket | None = None
+
+    async def start(self, own: Peer, on_problem: OnProblem) -> None:
+        self._own, self._on_problem = own, on_problem
+        self._listener = addresses.listen(str(own.address), PORT, "TCP")
+        self._slices.subscribe(lambda _: self._endpoints.cache_clear())
+        self._tasks.spawn(self._accept(self._listener), name="accept")
+        self._tasks.spawn(self._scan(), name="scan")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+        if self._listener is not None:
+            self._listener.close()
+
+    def set_peers(self, peers: list[Peer]) -> None:
+        self._peers = {str(peer.address): peer for peer in peers}
+        for peer in self._links.keys() - peers:
+            self._links[peer].close()
+
+    async def connect(self, peer: Peer) -> None:
+        own = self._own
+        remedy = (
+            f"if that node runs, allow TCP port {PORT} between {own.address} and {peer.address}"
+        )
+        if peer.name < own.name:
+            if peer not in self._links:
+                raise OSError(f"it has not connected; {remedy}")
+            return
+        link = Link(own, peer, self._on_problem)
+        try:
+            async with asyncio.timeout(HANDSHAKE_SECONDS):
+                await asyncio.get_running_loop().create_connection(
+                    lambda: link,
+                    str(peer.address),
+                    PORT,
+                    ssl=self._credentials.context(server=False),
+                    local_addr=(str(own.address), 0),
+                )
+        except OSError as error:
+            raise OSError(f"{str(error) or 'timed out'}; {remedy}") from None
+        await self._run(peer, link)
+
+    async def _accept(self, listener: socket.socket) -> None:
+        while True:
+            try:
+                connection, (address, _) = await asyncio.get_running_loop().sock_accept(listener)
+            except OSError as error:
+                log.warning("cannot accept a link: %s", error)
+                await asyncio.sleep(RETRY_SECONDS)
+                continue
+            if address in self._peers:
+                self._tasks.spawn(self._serve(self._peers[address], connection), name="serve")
+            else:
+                connection.close()
+
+    async def _serve(self, peer: Peer, connection: socket.socket) -> None:
+        link = Link(self._own, peer, self._on_problem)
+        try:
+            await asyncio.get_running_loop().connect_accepted_socket(
+                lambda: link,
+                connection,
+                ssl=self._credentials.context(server=True),
+                ssl_handshake_timeout=HANDSHAKE_SECONDS,
+            )
+            await self._run(peer, link)
+        except OSError as error:
+            log.warning("refused a link from %s: %r", peer.address, error)
+
+    async def _run(self, peer: Peer, link: Link) -> None:
+        if not link.authenticated or peer not in self._peers.values():
+            link.close()
+            raise OSError(f"the certificate of {peer.address} is not that of node {peer.name}")
+        if peer in self._links:  # The peer has restarted.
+            self._links[peer].close()
+        self._links[peer] = link
+        log.info("linked with %s", peer.name)
+        try:
+            await link.run()
+        finally:
+            if self._links.get(peer) is link:
+                del self._links[peer]
+
+    async def _scan(self) -> None:
+        while True:
+            await asyncio.sleep(SCAN_SECONDS)
+            if not self._links:
+                continue
+            try:
+                sockets = set(listening())
+            except OSError as error:
+                self._on_problem("PodNetworkFailed", f"cannot announce pods' servers: {error}")
+                await asyncio.sleep(RETRY_SECONDS)
+                continue
+            listeners = pod_listeners(self._own.pods, sockets, self._endpoints())
+            for link in self._links.values():
+                link.announce(listeners)
+
+    def _read_endpoints(self) -> list[Listener]:
+        return [one for found in self._slices.read(read_endpoints) for one in found]

@@ -1,0 +1,158 @@
+"""Node objects -> the peers that this node is connected with."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable
+from ipaddress import IPv4Address, IPv4Network
+from typing import NamedTuple, Protocol
+
+from podling.aiokit.addresses import is_local
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.kube import kinds
+from podling.kube.control.event_recorder import WARNING, EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+log = logging.getLogger(__name__)
+
+PORT = 10251
+"""TCP, at a node's address: links. At addresses of its pod range: probes of routes."""
+RETRY_SECONDS = 1.0
+PATIENCE = 10
+"""Failed attempts to reach a peer after which an Event says so: it may just be starting."""
+
+#: Called with reason and message of a Warning Event about this node.
+OnProblem = Callable[[str, str], None]
+
+
+class Peer(NamedTuple):
+    """A node, this one included."""
+
+    name: str
+    address: IPv4Address
+    pods: IPv4Network
+
+
+class Backend(Protocol):
+    """A way to carry pods' traffic. Its calls may raise OSError, and are then repeated."""
+
+    async def start(self, own: Peer, on_problem: OnProblem) -> None: ...
+
+    def set_peers(self, peers: list[Peer]) -> None:
+        """Admit these, and forget all others."""
+
+    async def connect(self, peer: Peer) -> None:
+        """Set up the way to one of them; returns when it is time to be called again."""
+
+    async def stop(self) -> None: ...
+
+
+def read_node(node: Object) -> Peer | None:
+    """None while it lacks an InternalIP or a pod range of IPv4. Raises ValueError."""
+    reported = (node.get("status") or {}).get("addresses") or ()
+    addresses = [one["address"] for one in reported if one["type"] == "InternalIP"]
+    ranges = (node.get("spec") or {}).get("podCIDRs") or ()
+    address = next((text for text in addresses if ":" not in text), None)
+    pods = next((text for text in ranges if ":" not in text), None)
+    if address is None or pods is None:
+        return None
+    return Peer(meta.name(node), IPv4Address(address), IPv4Network(pods))
+
+
+def plan_peers(own: Peer, others: Iterable[Peer]) -> tuple[list[Peer], list[str]]:
+    """The peers, and a message for each node that cannot be one as its pod range overlaps."""
+    accepted, problems = [own], []
+    for peer in sorted(others):
+        rival = next((one for one in accepted if one.pods.overlaps(peer.pods)), None)
+        if rival is None:
+            accepted.append(peer)
+        else:
+            problems.append(
+                f"pods of {peer.name} ({peer.pods}) cannot be reached, as their range overlaps "
+                f"that of {rival.name} ({rival.pods}): delete one of the Nodes and join it again"
+            )
+    return accepted[1:], problems
+
+
+class PeerNetwork:
+    """Component: keeps a task for each node of another machine."""
+
+    name = "peer-network"
+
+    def __init__(
+        self,
+        node: str,
+        pod_network: IPv4Network,
+        backend: Backend,
+        informers: InformerFactory,
+        events: EventRecorder,
+        on_death: OnDeath | None = None,
+    ) -> None:
+        """Nodes whose pod range is outside `pod_network`, such as hollow ones, are ignored."""
+        self._node = node
+        self._pod_network = pod_network
+        self._backend = backend
+        self._nodes = informers.informer(kinds.NODE)
+        self._events = events
+        self._own: Peer | None = None
+        self._known: set[Peer] = set()
+        self._connecting: dict[Peer, asyncio.Task[None]] = {}
+        self._tasks = TaskSet(self.name, on_death)
+
+    async def start(self) -> None:
+        self._tasks.spawn(self._follow(), name="follow")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+        await self._backend.stop()
+
+    async def _follow(self) -> None:
+        changed = asyncio.Event()
+        self._nodes.subscribe(lambda _: changed.set())
+        await self._nodes.wait_synced()
+        while True:
+            changed.clear()
+            try:
+                await self._reconcile()
+            except OSError as error:
+                self._report("PodNetworkFailed", f"pods cannot reach other machines: {error}")
+                await asyncio.sleep(PATIENCE * RETRY_SECONDS)
+            else:
+                await changed.wait()
+
+    async def _reconcile(self) -> None:
+        found = filter(None, self._nodes.read(read_node))
+        nodes = {node for node in found if node.pods.subnet_of(self._pod_network)}
+        own = self._own or next((node for node in nodes if node.name == self._node), None)
+        if own is None or nodes == self._known:
+            return
+        if self._own is None:
+            await self._backend.start(own, self._report)
+            self._own = own
+        peers, problems = plan_peers(own, (n for n in nodes if not is_local(str(n.address))))
+        for text in problems:
+            self._report("PodRangesOverlap", text)
+        for peer in self._connecting.keys() - peers:
+            self._connecting.pop(peer).cancel()
+        self._backend.set_peers(peers)
+        for peer in peers - self._connecting.keys():
+            self._connecting[peer] = self._tasks.spawn(self._connect(peer), name=peer.name)
+        self._known = nodes
+
+    async def _connect(self, peer: Peer) -> None:
+        failures = 0
+        while True:
+            try:
+                await self._backend.connect(peer)
+                failures = 0
+            except OSError as error:
+                failures += 1
+                if failures == PATIENCE:
+                    self._report("PeerUnreachable", f"cannot reach pods of {peer.name}: {error}")
+            await asyncio.sleep(RETRY_SECONDS)
+
+    def _report(self, reason: str, text: str) -> None:
+        log.warning("%s", text)
+        if (node := self._nodes.get(self._node)) is not None:
+            self._events.event(node, WARNING, reason, text)

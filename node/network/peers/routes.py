@@ -1,0 +1,124 @@
+"""Pods of other machines through the kernel: VXLAN, or a plain route where one works.
+
+Every peer begins with VXLAN. That two machines share a link does not mean that it carries pods'
+addresses: most clouds drop them. So only the network address (.0) of each pod range is routed
+directly at first, and the whole range follows once a TCP handshake between two of them succeeds.
+
+Routes outlast the agent. Those through the machine's own links have an address of the router's link
+as their source, so the kernel removes them with it.
+"""
+
+import asyncio
+import contextlib
+from ipaddress import IPv4Address, IPv4Network
+
+from podling.node.network import firewall
+from podling.node.network.kernel.namespaces import set_sysctls
+from podling.node.network.kernel.rtnetlink import MAIN_TABLE, Link, Route, mac_of
+from podling.node.network.peers.peer_network import PORT, OnProblem, Peer
+from podling.node.network.router import Router
+
+TUNNEL = "vxlan"
+VXLAN_OVERHEAD = 50
+PROBE_SECONDS = 1.5
+RECHECK_SECONDS = 10.0
+
+
+class Routes:
+    """The `Backend` of a node with a router."""
+
+    _own: Peer
+    _tunnel: int
+
+    def __init__(self, router: Router) -> None:
+        self._router = router
+        self._neighbours: dict[Peer, int] = {}
+        """Peers on one of the machine's links, with its index."""
+        self._probes: asyncio.Server | None = None
+
+    async def start(self, own: Peer, on_problem: OnProblem) -> None:
+        router, self._own = self._router, own
+        router.add_node(own.pods)
+        if router.inside.find_link(TUNNEL) is None:
+            router.put_rules(firewall.guard(router.network, router.link.index, tunnelled=()))
+            link = Link(TUNNEL, mac_of(own.address), router.link.mtu - VXLAN_OVERHEAD)
+            vni = int(router.network.network_address) >> 16
+            router.host.add_vxlan(link, router.namespace, vni, own.address, firewall.VXLAN_PORT)
+        with router.namespace.entered():
+            set_sysctls({f"ipv4/conf/{TUNNEL}/rp_filter": 0})  # A peer may switch after us.
+        self._tunnel = router.inside.set_up(TUNNEL)
+        probed = [str(own.pods[0]), str(own.pods[1])]
+        self._probes = await asyncio.start_server(self._probed, probed, PORT)
+
+    async def stop(self) -> None:
+        if self._probes is not None:
+            self._probes.close()
+
+    def set_peers(self, peers: list[Peer]) -> None:
+        router = self._router
+        self._neighbours = {peer: link for peer in peers if (link := self._shared_link(peer))}
+        routed = [(link, peer.pods) for peer, link in self._neighbours.items()]
+        tunnelled = [peer.address for peer in peers]
+        router.put_rules(firewall.guard(router.network, router.link.index, routed, tunnelled))
+        for route in router.host.routes():
+            ours = route.source == self._own.pods[1] and route.table == MAIN_TABLE
+            if ours and not any(route.destination.subnet_of(peer.pods) for peer in peers):
+                router.host.delete_route(route)
+                router.inside.delete_route(Route(route.destination, self._tunnel))
+
+    async def connect(self, peer: Peer) -> None:
+        if self._router.host.route_to(peer.pods[1]).gateway != peer.address:
+            self._use_tunnel(peer)
+        if peer in self._neighbours:
+            self._router.host.put_route(self._direct_route(peer, IPv4Network(peer.pods[0])))
+            if await _answers(self._own.pods[0], peer.pods[0]):
+                self._use_link(peer)
+        if not await _answers(self._own.pods[1], peer.pods[1]):
+            raise OSError(
+                f"no answer from {peer.pods[1]}; if that node runs, allow UDP port "
+                f"{firewall.VXLAN_PORT} between {self._own.address} and {peer.address}"
+            )
+        await asyncio.sleep(RECHECK_SECONDS)
+
+    def _probed(self, _: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """The handshake has proved both directions, so both ends switch at the same time."""
+        caller = writer.get_extra_info("peername") or ("",)
+        writer.close()
+        for peer in self._neighbours:
+            if caller[0] == str(peer.pods[0]):
+                self._use_link(peer)
+
+    def _shared_link(self, peer: Peer) -> int:
+        """0: there is none."""
+        with contextlib.suppress(OSError):
+            route = self._router.host.route_to(peer.address)
+            return 0 if route.gateway else route.link
+        return 0
+
+    def _use_tunnel(self, peer: Peer) -> None:
+        router = self._router
+        router.inside.put_tunnel_endpoint(self._tunnel, peer.address)
+        router.inside.put_route(Route(peer.pods, self._tunnel, peer.address))
+        router.host.put_route(
+            Route(peer.pods, router.link.index, router.address, self._own.pods[1])
+        )
+
+    def _use_link(self, peer: Peer) -> None:
+        if peer in self._neighbours:
+            self._router.host.put_route(self._direct_route(peer, peer.pods))
+            self._router.inside.delete_route(Route(peer.pods, self._tunnel))
+
+    def _direct_route(self, peer: Peer, addresses: IPv4Network) -> Route:
+        return Route(addresses, self._neighbours[peer], peer.address, self._own.pods[1])
+
+
+async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
+    try:
+        async with asyncio.timeout(PROBE_SECONDS):
+            _, writer = await asyncio.open_connection(
+                str(destination), PORT, local_addr=(str(source), 0)
+            )
+    except OSError:
+        return False
+    writer.close()
+    return True

@@ -1,0 +1,101 @@
+"""One TCP connection of a pod, as a stream of a link.
+
+Each direction has a window, as in HTTP/2 and SSH, so a pod that does not read stops only its own
+connection. An end of file is passed on and leaves the other direction open; a reset is passed on.
+"""
+
+import asyncio
+from collections.abc import Callable
+from typing import cast
+
+from podling.aiokit.relay.tcp import reset
+from podling.node.network.peers.frames import PAYLOAD_MAX, Type
+
+WINDOW = 2 * 1024 * 1024
+"""Bytes under way: a gigabit a second at 12 ms. A sender may exceed it by its last read."""
+
+
+class Stream(asyncio.Protocol):
+    """Frames may arrive before the local connection is made."""
+
+    def __init__(self, send: Callable[[Type, bytes], None], ended: Callable[[], object]) -> None:
+        self._send = send
+        self._ended = ended
+        self._transport: asyncio.Transport | None = None
+        self._early = bytearray()
+        self._credit = WINDOW
+        self._owed = 0
+        """Bytes received for which the peer has no new credit yet."""
+        self._writable = True
+        self._local_end = self._remote_end = self._aborted = False
+
+    def receive(self, kind: int, payload: bytearray) -> None:
+        """A frame from the peer. Raises ValueError if that ignores the window."""
+        if kind == Type.DATA:
+            self._owed += len(payload)
+            if self._owed > WINDOW + PAYLOAD_MAX or self._remote_end:
+                raise ValueError("data beyond the window or the end of a stream")
+            self._deliver(payload)
+        elif kind == Type.END:
+            self._remote_end = True
+            self._deliver(bytearray())
+        elif kind == Type.CREDIT:
+            self._credit += int.from_bytes(payload)
+            if self._credit > 0 and self._transport is not None and not self._local_end:
+                self._transport.resume_reading()
+        elif kind == Type.RESET:
+            self.abort()
+
+    def abort(self) -> None:
+        self._aborted = True
+        if self._transport is not None:
+            reset(self._transport)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        if self._aborted:
+            self.abort()
+        early, self._early = self._early, bytearray()
+        self._deliver(early)
+
+    def data_received(self, data: bytes) -> None:
+        self._send(Type.DATA, data)
+        self._credit -= len(data)
+        if self._credit <= 0 and self._transport is not None:
+            self._transport.pause_reading()
+
+    def eof_received(self) -> bool:
+        self._local_end = True
+        self._send(Type.END, b"")
+        return not self._remote_end
+
+    def pause_writing(self) -> None:
+        self._writable = False
+
+    def resume_writing(self) -> None:
+        self._writable = True
+        self._grant()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Also for a connection that could not be made."""
+        if not self._aborted and not (self._local_end and self._remote_end):
+            self._send(Type.RESET, b"")
+        self._transport = None
+        self._ended()
+
+    def _deliver(self, data: bytearray) -> None:
+        transport = self._transport
+        if transport is None:
+            self._early += data
+        elif not transport.is_closing():
+            transport.write(data)
+            self._grant()
+            if self._remote_end and self._local_end:
+                transport.close()
+            elif self._remote_end and not transport.is_closing():
+                transport.write_eof()
+
+    def _grant(self) -> None:
+        if self._writable and self._owed >= WINDOW // 4:
+            self._send(Type.CREDIT, self._owed.to_bytes(4))
+            self._owed = 0

@@ -1,0 +1,190 @@
+"""The network of one cluster on one machine, as root: a namespace that routes between pods.
+
+    machine                        router's namespace               a namespace for each pod
+    podling10-44  <---- veth ----> uplink
+    10.44.253.1                    10.44.253.2
+                                   a bridge for each node <- veth -> eth0  10.44.64.2
+
+Addresses of Services, nodes and pods are the machine's own (`local` routes), like those of
+127.0.0.0/8, except for each pod that has a namespace. So pods with and without one live side by
+side, and a connection to a pod that is gone is refused at once.
+
+The machine gets one link, routes through that link, and one nftables table. Two descriptors hold
+all of it: when their last copies close, also by SIGKILL, the kernel removes everything.
+"""
+
+import contextlib
+import socket
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network
+
+from podling.node.network import firewall
+from podling.node.network.kernel import netlink, nftables
+from podling.node.network.kernel.namespaces import Namespace, set_sysctls
+from podling.node.network.kernel.rtnetlink import (
+    DEFAULT,
+    LOCAL_TABLE,
+    LOOPBACK,
+    Link,
+    Route,
+    RouteSocket,
+    mac_of,
+)
+
+UPLINK = "uplink"
+ETHERNET_MTU = 1500
+_DIVERTED = 1
+"""The mark, and the routing table, of packets for transparent sockets."""
+_ROUTER_SYSCTLS = {
+    "ipv4/ip_forward": 1,
+    "ipv4/conf/all/send_redirects": 0,
+    "ipv4/conf/default/send_redirects": 0,
+    "ipv4/conf/all/rp_filter": 0,
+    "ipv4/conf/default/rp_filter": 1,
+    "ipv6/conf/all/disable_ipv6": 1,
+    "bridge/bridge-nf-call-iptables": 0,
+}
+_POD_SYSCTLS = {
+    "ipv6/conf/default/disable_ipv6": 1,  # ::1 stays
+    "ipv4/ip_unprivileged_port_start": 0,  # as in containerd and Docker
+}
+
+
+def link_name(network: IPv4Network) -> str:
+    """That of the machine's link and nftables table: podling10-44 for 10.44.0.0/16."""
+    return "podling{}-{}".format(*network.network_address.packed)
+
+
+class Router:
+    """One process's handle. Every call raises OSError, and takes a millisecond or two."""
+
+    def __init__(self, network: IPv4Network, namespace: Namespace, table: socket.socket) -> None:
+        """`network` is a /16; `table` the netlink socket that owns the machine's rules."""
+        self.network = network
+        self.namespace = namespace
+        self.table = table
+        self.host_address, self.address = network[0xFD01], network[0xFD02]
+        with namespace.entered():
+            self.inside = RouteSocket()
+        self.host = RouteSocket()
+
+    @classmethod
+    def create(cls, network: IPv4Network, owner: str) -> "Router":
+        """`owner` becomes the link's alias. Raises FileExistsError if the network has a router."""
+        with contextlib.ExitStack() as undo:
+            table = undo.enter_context(netlink.connect(netlink.NETFILTER))
+            router = cls(network, Namespace.create(), table)
+            undo.callback(router.close)
+            router._set_up_namespace()
+            router._set_up_host(owner)
+            undo.pop_all()
+        return router
+
+    @property
+    def link(self) -> Link:
+        """The machine's end of the uplink."""
+        return self.host.link(link_name(self.network))
+
+    def close(self) -> None:
+        for held in (self.table, self.inside, self.host, self.namespace):
+            held.close()
+
+    def put_rules(self, *chains: nftables.Chain) -> None:
+        """Replace chains of the machine's table."""
+        nftables.put_table(self.table, link_name(self.network), chains, owned=True)
+
+    def local_route(self, addresses: IPv4Network) -> Route:
+        """The route that makes these addresses the machine's own."""
+        return Route(addresses, self.link.index, None, self.host_address, LOCAL_TABLE, local=True)
+
+    def add_bridge(self, name: str) -> None:
+        """Idempotent. The router has the same address on all of them."""
+        with contextlib.suppress(FileExistsError):
+            self.inside.add_bridge(Link(name, mac_of(self.address), self.link.mtu))
+        self.inside.put_address(self.inside.set_up(name), IPv4Interface(self.address))
+
+    def add_node(self, pods: IPv4Network) -> None:
+        """Give a pod range its bridge, and the machine the range's first address. Idempotent."""
+        self.add_bridge(_bridge(pods))
+        self.host.put_address(self.link.index, IPv4Interface(pods[1]))
+        self.host.put_route(self.local_route(pods))
+
+    def add_pod(self, address: IPv4Interface, name: str) -> Namespace:
+        """A namespace whose eth0 has `address`, of a node's range; `name` names the veth.
+
+        The pod's only route is the router, as its range also holds pods without a namespace.
+        """
+        bridge = self.inside.link(_bridge(address.network))
+        with contextlib.ExitStack() as undo:
+            namespace = undo.enter_context(contextlib.closing(Namespace.create()))
+            with namespace.entered():
+                set_sysctls(_POD_SYSCTLS)
+                with contextlib.suppress(OSError):  # A user namespace has fewer groups.
+                    set_sysctls({"ipv4/ping_group_range": "0 2147483647"})
+                pod = RouteSocket()
+            with contextlib.closing(pod):
+                mtu = self.link.mtu
+                veth = Link(f"veth{name[-11:]}", b"", mtu)
+                self.inside.add_veth(veth, Link("eth0", mac_of(address.ip), mtu), namespace)
+                pod.set_up("lo")
+                eth0 = pod.set_up("eth0")
+                self.inside.set_up(veth.name, master=bridge.index)
+                pod.put_address(eth0, address)
+                pod.put_route(Route(DEFAULT, eth0, self.address))
+            self.inside.put_route(Route(IPv4Network(address.ip), bridge.index))
+            self.host.put_route(self._host_route(address.ip, source=address.network[1]))
+            undo.pop_all()
+        return namespace
+
+    def remove_pod(self, address: IPv4Address) -> None:
+        """Make the address the machine's again; the veth ends with the pod's namespace."""
+        self.host.delete_route(self._host_route(address))
+        self.inside.delete_route(Route(IPv4Network(address), link=0))
+
+    def transparent_socket(self, kind: int) -> socket.socket:
+        """A socket that may bind any address, and gets the replies of pods with a namespace."""
+        with self.namespace.entered():
+            made = socket.socket(socket.AF_INET, kind)
+        made.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
+        return made
+
+    def _host_route(self, pod: IPv4Address, source: IPv4Address | None = None) -> Route:
+        # In the table of the node's `local` route, which would win over any other table.
+        return Route(IPv4Network(pod), self.link.index, self.address, source, LOCAL_TABLE)
+
+    def _set_up_namespace(self) -> None:
+        with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:
+            set_sysctls(_ROUTER_SYSCTLS)
+            nftables.put_table(table, "podling", [firewall.divert(_DIVERTED)], owned=False)
+        mtu = self._outside_mtu()
+        outside = Link(link_name(self.network), mac_of(self.host_address), mtu)
+        self.host.add_veth(outside, Link(UPLINK, mac_of(self.address), mtu), self.namespace)
+        self.inside.set_up("lo")
+        uplink = self.inside.set_up(UPLINK)
+        self.inside.put_address(uplink, IPv4Interface(self.address))
+        self.inside.put_route(Route(DEFAULT, uplink, self.host_address))
+        self.inside.put_route(Route(DEFAULT, LOOPBACK, table=_DIVERTED, local=True))
+        self.inside.add_mark_rule(_DIVERTED, _DIVERTED)
+
+    def _set_up_host(self, owner: str) -> None:
+        name, network = link_name(self.network), self.network
+        set_sysctls({f"ipv4/conf/{name}/forwarding": 1, f"ipv6/conf/{name}/disable_ipv6": 1})
+        link = self.host.set_up(name, alias=owner)
+        self.put_rules(
+            firewall.guard(network, link),
+            firewall.ingress(network, link, self.address),
+            firewall.egress(network),
+        )
+        self.host.put_address(link, IPv4Interface(self.host_address))
+        self.host.put_route(Route(network, link))  # What is unassigned must not leave the machine.
+        self.host.put_route(Route(IPv4Network(self.address), link, table=LOCAL_TABLE))
+        services, _pods, *others = network.subnets(prefixlen_diff=2)
+        for addresses in (services, *others):
+            self.host.put_route(self.local_route(addresses))
+
+    def _outside_mtu(self) -> int:
+        ways_out = (route for route in self.host.routes() if route.destination == DEFAULT)
+        return min([ETHERNET_MTU, *(self.host.link(way.link).mtu for way in ways_out if way.link)])
+
+
+def _bridge(pods: IPv4Network) -> str:
+    return "bridge{2}-{3}".format(*pods.network_address.packed)

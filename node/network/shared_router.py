@@ -1,0 +1,98 @@
+"""One router for all processes of a cluster: it lasts while any of them lives.
+
+The first one creates it. Each notes its two descriptors in a folder, in a file named by its pid,
+and later ones copy them from a process that still runs (pidfd_getfd(2)).
+"""
+
+import contextlib
+import ctypes
+import errno
+import fcntl
+import os
+import socket
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from podling.node.network.kernel.namespaces import Namespace
+from podling.node.network.kernel.rtnetlink import RouteSocket
+from podling.node.network.router import Router, link_name
+
+_PIDFD_GETFD = 438
+_ALIAS_MAX = 200
+
+
+def acquire(network: IPv4Network, folder: Path) -> Router:
+    """The router of those who share `folder`.
+
+    Raises OSError; FileExistsError if the machine uses the network otherwise.
+    """
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        router = _from_holders(network, folder) or _create(network, folder)
+        descriptors = (router.namespace.descriptor, router.table.fileno())
+        lines = (f"{each} {os.fstat(each).st_ino}\n" for each in descriptors)
+        (folder / str(os.getpid())).write_text("".join(lines))
+    return router
+
+
+def remove_links(folder: Path) -> None:
+    """After the last holder has ended: do now what the kernel would do in a moment."""
+    with contextlib.closing(RouteSocket()) as host:
+        for _, name in socket.if_nameindex():
+            link = host.find_link(name) if name.startswith("podling") else None
+            if link is not None and link.alias == _owner(folder):
+                host.delete_link(link)
+
+
+def _owner(folder: Path) -> str:
+    return ascii(str(folder.resolve()))[1:-1][-_ALIAS_MAX:]
+
+
+def _create(network: IPv4Network, folder: Path) -> Router:
+    remove_links(folder)
+    with contextlib.closing(RouteSocket()) as host:
+        if (link := host.find_link(link_name(network))) is not None:
+            raise FileExistsError(errno.EEXIST, f"it is in use by another cluster ({link.alias})")
+        for route in host.routes():
+            if route.destination.subnet_of(network):
+                raise FileExistsError(
+                    errno.EEXIST, f"the machine has a route to {route.destination}"
+                )
+    return Router.create(network, _owner(folder))
+
+
+def _from_holders(network: IPv4Network, folder: Path) -> Router | None:
+    for note in folder.glob("[0-9]*"):
+        try:
+            namespace, table = _copy_descriptors(note)
+        except (OSError, ValueError):
+            note.unlink()
+        else:
+            return Router(network, Namespace(namespace), socket.socket(fileno=table))
+    return None
+
+
+def _copy_descriptors(note: Path) -> list[int]:
+    """Raises OSError if the process has ended or closed them, or the pid is another's now."""
+    libc, copies = ctypes.CDLL(None, use_errno=True), []
+    with contextlib.ExitStack() as always, contextlib.ExitStack() as undo:
+        process = os.pidfd_open(int(note.name))
+        always.callback(os.close, process)
+        for line in note.read_text().splitlines():
+            descriptor, inode = map(int, line.split())
+            copy = libc.syscall(_PIDFD_GETFD, process, descriptor, 0)
+            if copy < 0:
+                raise OSError(ctypes.get_errno(), "cannot copy a descriptor (pidfd_getfd)")
+            undo.callback(os.close, copy)
+            if os.fstat(copy).st_ino != inode:
+                raise OSError(errno.EBADF, "the descriptor is another one")
+            copies.append(copy)
+        undo.pop_all()
+    return copies
+
+
+def check_sharing(folder: Path) -> None:
+    """Raise OSError unless what this process has acquired can be copied; seccomp may forbid it."""
+    for copy in _copy_descriptors(folder / str(os.getpid())):
+        os.close(copy)

@@ -1,0 +1,68 @@
+"""Addresses that a machine has only while this process lives, such as a load balancer's.
+
+Each is a `local` route, for which Linux answers ARP on every link. The routes go through a veth
+whose other end is in a namespace that only this process holds, so they end with it.
+"""
+
+import contextlib
+import os
+import socket
+import struct
+from ipaddress import IPv4Address, IPv4Network
+
+from podling.aiokit.addresses import is_local
+from podling.node.network.kernel.namespaces import Namespace
+from podling.node.network.kernel.rtnetlink import LOCAL_TABLE, Link, Route, RouteSocket
+from podling.node.network.router import ETHERNET_MTU
+
+_ETHERNET, _IP, _ARP, _REQUEST = 1, 0x0800, 0x0806, 1
+_BROADCAST = b"\xff" * 6
+
+
+class LocalRoutes:
+    """The announcer's `VirtualAddresses`."""
+
+    def __init__(self) -> None:
+        self._held = contextlib.ExitStack()
+        self._host = self._held.enter_context(contextlib.closing(RouteSocket()))
+        self._link = 0
+
+    def add(self, address: str) -> None:
+        """Raises OSError; without root, only if the machine does not have the address anyway."""
+        try:
+            self._link = self._link or self._add_link()
+        except PermissionError:
+            if is_local(address):
+                return
+            raise
+        self._host.put_route(self._route(address))
+        self._announce(IPv4Address(address))
+
+    def remove(self, address: str) -> None:
+        if self._link:
+            self._host.delete_route(self._route(address))
+
+    def close(self) -> None:
+        self._held.close()
+
+    def _add_link(self) -> int:
+        namespace = self._held.enter_context(contextlib.closing(Namespace.create()))
+        link = Link(f"podlb{os.fstat(namespace.descriptor).st_ino:x}", b"", ETHERNET_MTU)
+        self._host.add_veth(link, link, namespace)
+        return self._host.set_up(link.name)
+
+    def _route(self, address: str) -> Route:
+        # A metric of its own: another node of this machine may not have withdrawn its route yet.
+        destination = IPv4Network(address)
+        return Route(destination, self._link, table=LOCAL_TABLE, local=True, metric=self._link)
+
+    def _announce(self, address: IPv4Address) -> None:
+        """A gratuitous ARP (RFC 5227), for neighbours that remember another machine."""
+        for route in self._host.routes():
+            if address in route.destination and route.link and not (route.local or route.gateway):
+                link = self._host.link(route.link)
+                header = struct.pack("!HHBBH", _ETHERNET, _IP, 6, 4, _REQUEST)
+                packet = header + link.mac + address.packed + bytes(6) + address.packed
+                if len(link.mac) == len(_BROADCAST):
+                    with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as sender:
+                        sender.sendto(packet, (link.name, _ARP, 0, 0, _BROADCAST))

@@ -1,0 +1,71 @@
+"""The network side of a node's agent: pod network, service proxy, DNS, other machines."""
+
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from podling.aiokit.components import Component
+from podling.aiokit.tasks import OnDeath
+from podling.kube.control.event_recorder import EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.launcher import cluster_network
+from podling.launcher.cluster_file import Cluster, NodeEntry
+from podling.launcher.forking import fork_client
+from podling.launcher.forking.shared_listeners import SharedListeners
+from podling.launcher.layout import Layout
+from podling.node.network.peers.links import Links, NodeCredentials
+from podling.node.network.peers.peer_network import Backend, PeerNetwork
+from podling.node.network.peers.routes import Routes
+from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from podling.node.network.virtual_addresses import LocalRoutes
+from podling.proxy.dns.dns_server import DnsConfig, DnsServer
+from podling.proxy.dns.upstream import Upstream, servers_of
+from podling.proxy.services.announcer import Announcer
+from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.services.service_proxy import ServiceProxy
+
+
+def internal_address(cluster: Cluster, node: NodeEntry) -> str:
+    """An address of the node that other machines cannot reach: for DNS."""
+    return str(IPv4Network(cluster.network)[0xFE01]) if cluster.machine else node.address
+
+
+class NodeNetwork:
+    """`pods` is for the runtime."""
+
+    def __init__(self, layout: Layout, cluster: Cluster, node: NodeEntry) -> None:
+        self._layout = layout
+        self._cluster = cluster
+        self._node = node
+        self._router = cluster_network.router(layout, cluster.network)
+        address = "" if cluster.machine else node.address
+        self.pods = (
+            LoopbackNetwork(node_address=address)
+            if self._router is None
+            else BridgeNetwork(self._router, node_address=address)
+        )
+
+    def components(
+        self, informers: InformerFactory, events: EventRecorder, on_death: OnDeath
+    ) -> Iterator[Component]:
+        """In the order in which they are started."""
+        cluster, node = self._cluster, self._node
+        sockets = SharedListeners(self._layout.socket(fork_client.NAME), self.pods.source_socket)
+        yield ServiceProxy(ProxyNode(node.name, node.address), informers, sockets, events, on_death)
+        dns = DnsConfig(internal_address(cluster, node), node.dns_port)
+        yield DnsServer(dns, informers, Upstream(servers_of(Path("/etc/resolv.conf"))), on_death)
+        if cluster.load_balancer_pool:
+            pool = IPv4Network(cluster.load_balancer_pool)
+            yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)
+        if cluster.machine:
+            pods, backend = IPv4Network(cluster.pod_network), self._backend(informers)
+            yield PeerNetwork(node.name, pods, backend, informers, events, on_death)
+
+    def _backend(self, informers: InformerFactory) -> Backend:
+        if self._router is not None:
+            return Routes(self._router)
+        layout, name = self._layout, self._node.name
+        files = NodeCredentials(
+            layout.certificate(name), layout.key(name), layout.certificate("ca")
+        )
+        return Links(files, informers)

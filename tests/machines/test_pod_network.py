@@ -1,0 +1,147 @@
+"""Pods reach pods of other machines, and the outside reaches Services."""
+
+import json
+import shlex
+import socket
+
+import pytest
+
+from tests.e2e.echo_pods import CLIENT, ask, pod, service
+from tests.e2e.waiting import eventually
+from tests.machines.lan import USER, Lan, Machine
+
+LIKE_A_CLOUD = "iptables -t mangle -A POSTROUTING -o eth0 -d 10.0.0.0/8 -j DROP"
+BULK = """
+import socket, sys, threading
+with socket.create_connection((sys.argv[1], 81), 60) as peer:
+    sent = bytes(range(256)) * 40_000
+    threading.Thread(target=lambda: (peer.sendall(sent), peer.shutdown(socket.SHUT_WR))).start()
+    print(peer.makefile("rb").read() == sent)
+"""
+MIRROR = """
+import socket
+server = socket.create_server(("", 81))
+while True:
+    with server.accept()[0] as peer:
+        peer.sendall(peer.makefile("rb").read())
+"""
+
+
+def deploy(machine: Machine, *objects: object) -> dict[str, str]:
+    """The addresses of all pods, once they are Ready."""
+    machine.apply(*objects)
+    machine("podling kubectl wait --for=condition=Ready pods --all --timeout=90s")
+    pods = json.loads(machine("podling kubectl get pods -o json"))["items"]
+    return {one["metadata"]["name"]: one["status"]["podIP"] for one in pods}
+
+
+def in_pod(machine: Machine, name: str, script: str, *arguments: str) -> list[str]:
+    """The lines of the script's first run that succeeds."""
+    line = (
+        f"podling kubectl exec {name} -c c -- {shlex.join(['python3', '-Sc', script, *arguments])}"
+    )
+    runs = []
+    eventually(
+        lambda: not (runs.append(machine.run(line)) or runs[-1].returncode),
+        60,
+        lambda: runs[-1].stdout,
+    )
+    return runs[-1].stdout.splitlines()
+
+
+def wait_for_answer(client: Machine, host: str, port: int, start: str) -> None:
+    def answers() -> list[str]:
+        return [
+            client.call(ask, host, port, kind) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM)
+        ]
+
+    eventually(
+        lambda: all(one.startswith(start) for one in answers()),
+        90,
+        lambda: f"{host}:{port}: {answers()}",
+    )
+
+
+@pytest.mark.parametrize(
+    ("lan", "way"),
+    [
+        pytest.param(0, "dev eth0", id="routes", marks=pytest.mark.slow),
+        pytest.param(0, "dev podling", id="vxlan", marks=pytest.mark.slow),
+        pytest.param(USER, "dev lo", id="link"),
+    ],
+    indirect=["lan"],
+)
+def test_pods_reach_pods_and_services_on_other_machines(lan: Lan, way: str) -> None:
+    if way == "dev podling":
+        lan[2].root(LIKE_A_CLOUD)
+    state = "ip -br link; ip -4 route show table all"
+    before = lan[2].root(state)
+    one, two = lan.cluster("node")
+    b = pod("b", "node-vm2", 80)
+    b["spec"]["containers"].append(
+        {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
+    )
+    pods = deploy(one, pod("a", "node-vm1", 80), b, service("b", 80))
+    eventually(
+        lambda: way in one.root(f"ip route get {pods['b']} || true"), 60, lambda: one.root(state)
+    )
+    for caller, called in ("ab", "ba"):
+        assert in_pod(one, caller, CLIENT, f"{pods[called]}:80") == [f"{called} {pods[caller]}"] * 2
+    assert [line[0] for line in in_pod(one, "a", CLIENT, "b:80")] == ["b", "b"]
+    assert in_pod(one, "a", BULK, pods["b"]) == ["True"]
+    assert one.call(ask, pods["b"], 5555) == "ConnectionRefusedError"
+    for holder in two.layout.root.glob("run/network/[0-9]*"):  # a crash of all that hold it
+        two.run(f"kill -KILL {holder.name}")
+    eventually(lambda: two.root(state) == before, 60, lambda: two.root(state))
+
+
+@pytest.mark.slow
+def test_the_outside_reaches_services_also_when_a_machine_is_lost(lan: Lan) -> None:
+    one, two = lan.cluster("node", options="--load-balancer-pool 192.168.77.240/28")
+    outside, shared, own = lan[9], "192.168.77.242", "192.168.77.250"
+    deploy(
+        one,
+        pod("a", "node-vm1", 80),
+        pod("b", "node-vm2", 80, 8080),
+        service("a", 80, type="LoadBalancer", loadBalancerIP=shared, externalIPs=[two.address]),
+        service("b", 80, type="LoadBalancer", loadBalancerIP=own, externalTrafficPolicy="Local"),
+    )
+    node_port = int(one("podling kubectl get service a -o jsonpath='{.spec.ports[0].nodePort}'"))
+    for way_in in (
+        (one.address, node_port),
+        (two.address, node_port),
+        (two.address, 80),
+        (shared, 80),
+    ):
+        wait_for_answer(outside, *way_in, "a ")
+    for way_in in ((own, 80), (two.address, 8080)):
+        wait_for_answer(outside, *way_in, f"b {outside.address}")
+    assert outside.call(ask, one.address, 53) == "ConnectionRefusedError", "no open resolver"
+    assert [shared in each.root("ip route show table local") for each in (one, two)] == [
+        False,
+        True,
+    ]
+    two.power_off()
+    wait_for_answer(outside, shared, 80, "a ")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("network", ["auto", "loopback"])
+def test_on_each_side_of_a_cut_a_service_answers_from_what_is_there(lan: Lan, network: str) -> None:
+    one, two = lan.cluster("node", options=f"--network {network}")
+    both = service("both", 80, selector={"app": "echo"})
+    deploy(one, pod("a", "node-vm1", 80), pod("b", "node-vm2", 80), both)
+    address = one("podling kubectl get service both -o jsonpath='{.spec.clusterIP}'")
+
+    def wait_for_pods(machine: Machine, names: str) -> None:
+        def answering() -> set[str]:
+            return {machine.call(ask, address, 80).partition(" ")[0] for _ in range(4)}
+
+        eventually(lambda: answering() == set(names), 60, lambda: f"{names}: {answering()}")
+
+    wait_for_pods(two, "ab")
+    one("podling chaos cut vm2")
+    wait_for_pods(one, "a")
+    wait_for_pods(two, "b")
+    one("podling chaos heal")
+    wait_for_pods(one, "ab")

@@ -1,0 +1,196 @@
+"""Pods with and without a namespace, their machine, and the world outside."""
+
+import asyncio
+import errno
+import random
+import socket
+import subprocess
+import sys
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, closing
+from ipaddress import IPv4Network
+from pathlib import Path
+
+import pytest
+
+from podling.launcher.cluster_network import AUTO, ClusterNetwork
+from podling.launcher.errors import LauncherError
+from podling.launcher.layout import Layout
+from podling.node.network import shared_router
+from podling.node.network.host_ports import HostPort
+from podling.node.network.kernel import netlink, nftables
+from podling.node.network.kernel.namespaces import Namespace
+from podling.node.network.pod_network import BridgeNetwork
+from podling.node.network.router import Router
+from podling.node.network.virtual_addresses import LocalRoutes
+from tests.node.network.conftest import MACHINE, OUTSIDE, ip
+from tests.waiting import until
+
+NETWORK = IPv4Network("10.44.0.0/16")
+KINDS = pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["tcp", "udp"])
+Places = dict[str, tuple[Namespace, str]]
+
+
+@pytest.fixture
+async def places(machine: Namespace, outside: Namespace) -> AsyncIterator[Places]:
+    """Pods a and b on one node, c on another; a has the host port 8000."""
+    found = {
+        "machine": (machine, MACHINE),
+        "outside": (outside, OUTSIDE),
+        "service": (machine, "10.44.0.9"),
+    }
+    with ExitStack() as stack:
+        router = stack.enter_context(closing(Router.create(NETWORK, "test")))
+        one, two = (BridgeNetwork(router, [f"10.44.{n}.0/24"]) for n in (65, 66))
+        for name, node in (("a", one), ("b", one), ("c", two), ("process", one), ("gone", one)):
+            ports = [HostPort(each, "", 8000, 80) for each in ("TCP", "UDP") if name == "a"]
+            attached = await node.attach(name, ports, own_namespace=name != "process")
+            if attached.namespace:
+                stack.callback(attached.namespace.close)
+            found[name] = attached.namespace or machine, attached.addresses[0]
+        await one.detach("gone")
+        yield found
+        await one.close()
+
+
+def socket_in(namespace: Namespace, kind: int) -> socket.socket:
+    with namespace.entered():
+        made = socket.socket(type=kind)
+    made.settimeout(30)
+    return made
+
+
+def source_seen(
+    client: Namespace, server: tuple[Namespace, str], kind: int, at: tuple[str, int] | None = None
+) -> str:
+    """Exchange more than fits a packet with port 80; returns who the server saw."""
+    payload = bytes(5000)
+    with socket_in(client, kind) as calling, socket_in(server[0], kind) as serving:
+        serving.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        serving.bind((server[1], 80))
+        if kind == socket.SOCK_STREAM:
+            serving.listen()
+        calling.connect(at or (server[1], 80))
+        if kind == socket.SOCK_STREAM:
+            accepted, source = serving.accept()
+            with accepted:
+                accepted.sendall(payload)
+        else:
+            calling.send(payload)
+            source = serving.recvfrom(1)[1]
+            serving.sendto(payload, source)
+        with calling.makefile("rb") as answer:
+            assert answer.read(len(payload)) == payload
+    return str(source[0])
+
+
+@KINDS
+async def test_who_reaches_whom_and_with_which_address(places: Places, kind: int) -> None:
+    for server in ("b", "c", "process", "service", "machine"):
+        assert source_seen(places["a"][0], places[server], kind) == places["a"][1], server
+    assert source_seen(places["machine"][0], places["c"], kind) == "10.44.66.1"
+    assert source_seen(places["a"][0], places["outside"], kind) == MACHINE
+    assert Path("/proc/sys/net/ipv4/conf/eth0/forwarding").read_text() == "0\n"  # noqa: ASYNC240
+
+
+@KINDS
+async def test_a_host_port_keeps_the_address_of_the_client(places: Places, kind: int) -> None:
+    for client, called in (("outside", MACHINE), ("b", "10.44.254.1"), ("machine", MACHINE)):
+        seen = await asyncio.get_running_loop().run_in_executor(
+            None, source_seen, places[client][0], places["a"], kind, (called, 8000)
+        )
+        assert seen == places[client][1]
+
+
+async def test_a_pod_that_is_gone_refuses_at_once(places: Places) -> None:
+    for client in ("a", "machine"):
+        with socket_in(places[client][0], socket.SOCK_STREAM) as calling:
+            assert calling.connect_ex((places["gone"][1], 80)) == errno.ECONNREFUSED
+
+
+async def test_a_neighbour_reaches_nothing_of_the_cluster(places: Places) -> None:
+    for namespace, address in (places["a"], places["process"], places["service"]):
+        with socket_in(namespace, socket.SOCK_DGRAM) as serving:
+            serving.bind((address, 81))
+            for client in ("outside", "b"):
+                with socket_in(places[client][0], socket.SOCK_DGRAM) as calling:
+                    calling.sendto(client.encode(), (address, 81))
+            assert serving.recv(100) == b"b"
+
+
+HOLDER = """
+import ipaddress, pathlib, sys
+from podling.node.network import shared_router
+router = shared_router.acquire(ipaddress.IPv4Network("10.44.0.0/16"), pathlib.Path(sys.argv[1]))
+print(router.link.index, flush=True)
+sys.stdin.read()
+"""
+
+
+async def test_the_network_lasts_until_its_last_holder_is_killed(
+    machine: Namespace, tmp_path: Path
+) -> None:
+    before, holders, links = ip("link", "route show table all"), [], set()
+    for _ in range(3):
+        holder = await asyncio.create_subprocess_exec(
+            sys.executable, "-c", HOLDER, tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
+        assert holder.stdout
+        links.add(int(await holder.stdout.readline()))
+        for earlier in holders:
+            earlier.kill()
+            await earlier.communicate()
+        holders = [holder]
+    assert len(links) == 1
+    with pytest.raises(FileExistsError, match="in use by another cluster"):
+        shared_router.acquire(NETWORK, tmp_path / "other")
+    holder.kill()
+    await holder.communicate()
+    await until(lambda: ip("link", "route show table all") == before, "all to be removed")
+    Router.create(NETWORK, "its table is gone too, or could not be written").close()
+
+
+def test_clusters_get_networks_that_the_machine_does_not_use(
+    outside: Namespace, tmp_path: Path
+) -> None:
+    ip(f"route add 10.0.0.0/9 via {OUTSIDE}")
+    one, two = (ClusterNetwork(Layout(tmp_path / n), random.Random(0), pytest.fail) for n in "ab")
+    with closing(one), closing(two):
+        chosen = {IPv4Network(each.choose(AUTO)) for each in (one, two)}
+    assert len(chosen) == 2
+    assert all(network.subnet_of(IPv4Network("10.128.0.0/9")) for network in chosen)
+
+
+@pytest.mark.parametrize(("chain", "hook"), [("INPUT", 1), ("FORWARD", 2)])
+def test_behind_a_firewall_a_cluster_falls_back_to_loopback(
+    machine: Namespace, tmp_path: Path, chain: str, hook: int
+) -> None:
+    with netlink.connect(netlink.NETFILTER) as connection:
+        dropping = nftables.Chain(chain, hook, 0, [nftables.drop()])
+        nftables.put_table(connection, "filter", [dropping], owned=False)
+    said: list[str] = []
+    assert ClusterNetwork(Layout(tmp_path), random.Random(0), said.append).choose(AUTO) == ""
+    assert f"iptables -I {chain}" in said[0]
+    assert "podling" not in ip("link")
+
+
+@pytest.mark.parametrize("wanted", ["10.1.0.0/24", "8.8.0.0/16", "bridge", "192.168.0.0/16"])
+def test_a_network_that_cannot_be_used_is_refused(
+    outside: Namespace, tmp_path: Path, wanted: str
+) -> None:
+    with pytest.raises(LauncherError, match=wanted):
+        ClusterNetwork(Layout(tmp_path), random.Random(0), pytest.fail).choose(wanted)
+
+
+async def test_a_virtual_address_is_taken_over_and_ends_with_its_holder(
+    machine: Namespace, outside: Namespace
+) -> None:
+    address = "192.168.7.240"
+    with outside.entered():
+        ip(f"neighbour add {address} dev eth0 lladdr 02:00:00:00:00:09 nud reachable")
+    with closing(LocalRoutes()) as old, closing(LocalRoutes()) as new:
+        old.add(address)
+        new.add(address)
+        old.remove(address)
+        assert source_seen(outside, (machine, address), socket.SOCK_DGRAM) == OUTSIDE
+    await until(lambda: address not in ip("route show table all"), "the route to be removed")
