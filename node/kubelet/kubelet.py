@@ -280,7 +280,10 @@ class Kubelet:
             node_resolver=machine.text_of(self._config.resolv_conf),
             node_hosts=machine.text_of("/etc/hosts"),
             redirected=bool(self._facts.capabilities.get("redirects_sockets"))
-            and all(actual_port(one, DNS_PORT) == self._config.cluster_dns_port for one in servers),
+            and all(
+                actual_port(one, DNS_PORT) == self._config.cluster_dns_port
+                for one in servers or self._facts.host_ips
+            ),
         )
 
     async def _network_is_up(self) -> bool:

@@ -7,6 +7,8 @@ from podling.node.network.kernel import nftables as nft
 from podling.node.network.kernel.nftables import Chain
 from podling.node.network.kernel.rtnetlink import LOOPBACK
 
+PEER_NETWORK_PORT = 10251
+"""TCP, at a node's address: links. At addresses of its pod range: probes of routes."""
 VXLAN_PORT = 8472
 """Linux's and flannel's, so that guides to firewalls apply."""
 

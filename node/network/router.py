@@ -106,7 +106,9 @@ class Router:
         """Give a pod range its bridge, and the machine the range's first address. Idempotent."""
         self.add_bridge(_bridge(pods))
         self.host.put_address(self.link.index, IPv4Interface(pods[1]))
-        self.host.put_route(self.local_route(pods))
+        # Routes to peers end with that address only if no wider route makes it local.
+        for addresses in pods.address_exclude(IPv4Network(pods[1])):
+            self.host.put_route(self.local_route(addresses))
 
     def add_pod(self, address: IPv4Interface, name: str) -> Namespace:
         """A namespace whose eth0 has `address`, of a node's range; `name` names the veth.

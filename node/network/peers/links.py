@@ -15,10 +15,11 @@ from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
+from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.kernel.listening_sockets import listening
 from podling.node.network.peers.frames import Listener
 from podling.node.network.peers.link import Link
-from podling.node.network.peers.peer_network import PORT, RETRY_SECONDS, OnProblem, Peer
+from podling.node.network.peers.peer_network import RETRY_SECONDS, OnProblem, Peer
 
 log = logging.getLogger(__name__)
 
@@ -84,7 +85,7 @@ class Links:
 
     async def start(self, own: Peer, on_problem: OnProblem) -> None:
         self._own, self._on_problem = own, on_problem
-        self._listener = addresses.listen(str(own.address), PORT, "TCP")
+        self._listener = addresses.listen(str(own.address), PEER_NETWORK_PORT, "TCP")
         self._slices.subscribe(lambda _: self._endpoints.cache_clear())
         self._tasks.spawn(self._accept(self._listener), name="accept")
         self._tasks.spawn(self._scan(), name="scan")
@@ -101,9 +102,7 @@ class Links:
 
     async def connect(self, peer: Peer) -> None:
         own = self._own
-        remedy = (
-            f"if that node runs, allow TCP port {PORT} between {own.address} and {peer.address}"
-        )
+        remedy = f"if that node runs, allow TCP port {PEER_NETWORK_PORT} between the machines"
         if peer.name < own.name:
             if peer not in self._links:
                 raise OSError(f"it has not connected; {remedy}")
@@ -114,7 +113,7 @@ class Links:
                 await asyncio.get_running_loop().create_connection(
                     lambda: link,
                     str(peer.address),
-                    PORT,
+                    PEER_NETWORK_PORT,
                     ssl=self._credentials.context(server=False),
                     local_addr=(str(own.address), 0),
                 )

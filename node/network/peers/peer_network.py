@@ -16,8 +16,6 @@ from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
 
-PORT = 10251
-"""TCP, at a node's address: links. At addresses of its pod range: probes of routes."""
 RETRY_SECONDS = 1.0
 PATIENCE = 10
 """Failed attempts to reach a peer after which an Event says so: it may just be starting."""

@@ -13,9 +13,10 @@ import contextlib
 from ipaddress import IPv4Address, IPv4Network
 
 from podling.node.network import firewall
+from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.kernel.namespaces import set_sysctls
 from podling.node.network.kernel.rtnetlink import MAIN_TABLE, Link, Route, mac_of
-from podling.node.network.peers.peer_network import PORT, OnProblem, Peer
+from podling.node.network.peers.peer_network import OnProblem, Peer
 from podling.node.network.router import Router
 
 TUNNEL = "vxlan"
@@ -47,8 +48,8 @@ class Routes:
         with router.namespace.entered():
             set_sysctls({f"ipv4/conf/{TUNNEL}/rp_filter": 0})  # A peer may switch after us.
         self._tunnel = router.inside.set_up(TUNNEL)
-        probed = [str(own.pods[0]), str(own.pods[1])]
-        self._probes = await asyncio.start_server(self._probed, probed, PORT)
+        probed = [str(own.pods[0]), str(own.pods[1]), str(own.address)]  # The last: by joining.
+        self._probes = await asyncio.start_server(self._probed, probed, PEER_NETWORK_PORT)
 
     async def stop(self) -> None:
         if self._probes is not None:
@@ -116,7 +117,7 @@ async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
     try:
         async with asyncio.timeout(PROBE_SECONDS):
             _, writer = await asyncio.open_connection(
-                str(destination), PORT, local_addr=(str(source), 0)
+                str(destination), PEER_NETWORK_PORT, local_addr=(str(source), 0)
             )
     except OSError:
         return False

@@ -14,6 +14,7 @@ from podling.launcher.cluster_file import Cluster, ReplicaEntry
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 from podling.launcher.private_files import write_private
+from podling.node.network.firewall import PEER_NETWORK_PORT
 
 NAMESPACE = "kube-system"
 CONFIG_MAP = "podling-machines"
@@ -67,7 +68,7 @@ class Machine:
             ports += [addresses.API_PORT, addresses.GRPC_PORT]
             ports += [addresses.PEER_PORT] if store else []
         if self.has_node:
-            ports.append(addresses.KUBELET_PORT)
+            ports += [addresses.KUBELET_PORT, PEER_NETWORK_PORT]
         return tuple(ports)
 
 

@@ -49,6 +49,7 @@ API = ApiCoreConfig(
 )
 CONFIG = ControllerConfig(
     cluster_cidr="127.9.64.0/18",
+    load_balancer_pool="127.9.128.1/32",
     node_monitor_grace_period=0.6,
     root_ca="-----BEGIN CERTIFICATE-----\n",
     service_account_key=TOKEN_KEY,

@@ -206,3 +206,15 @@ async def test_of_two_compactors_one_compacts_a_period_late() -> None:
         await store.list(b"k", b"l", revision=1)
     assert refused.value.compact_revision == int(first.value)
     assert (await store.list(b"k", b"l", revision=int(first.value))).total == 0
+
+
+async def test_a_local_load_balancer_has_a_health_check_port_as_long_as_it_is_one(api: Api) -> None:
+    used = NodePorts(api.storage, random.Random(1)).used
+    ports = [{"name": each.lower(), "port": 53, "protocol": each} for each in ("TCP", "UDP")]
+    local = service("s", type="LoadBalancer", externalTrafficPolicy="Local", ports=ports)
+    spec = (await api.create(SERVICES, local))["spec"]
+    (shared,) = {port["nodePort"] for port in spec["ports"]}
+    assert (await api.put(f"{SERVICES}/s", local)).json["spec"] == spec
+    assert await used() == {shared, spec["healthCheckNodePort"]}
+    await api.put(f"{SERVICES}/s", service("s", **spec | {"externalTrafficPolicy": "Cluster"}))
+    assert await used() == {shared}
