@@ -31,7 +31,8 @@ _IFA_LOCAL, _IFA_FLAGS, _NOPREFIXROUTE = 2, 8, 0x200
 _RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_PRIORITY, _RTA_PREFSRC = 1, 4, 5, 6, 7
 _UNICAST, _LOCAL, _STATIC, _ONLINK = 1, 2, 4, 4
 _SCOPE_UNIVERSE, _SCOPE_LINK, _SCOPE_HOST, _SCOPE_NOWHERE = 0, 253, 254, 255
-_NDA_DST, _NDA_LLADDR, _PERMANENT, _SELF = 1, 2, 0x80, 2
+_NDA_DST, _NDA_LLADDR, _NOARP, _PERMANENT = 1, 2, 0x40, 0x80
+_SELF, _MASTER, _STICKY = 2, 4, 0x40
 _FRA_FWMARK, _TO_TABLE = 10, 1
 _UP = 1
 _LINK = struct.Struct("=xxxxiII")
@@ -65,7 +66,7 @@ class Route:
 
 
 def mac_of(address: IPv4Address) -> bytes:
-    """A locally administered MAC address: ARP caches stay right when `address` is used again."""
+    """A locally administered MAC address that all can compute, so that none needs ARP."""
     return b"\x0a\x58" + address.packed
 
 
@@ -171,12 +172,22 @@ class RouteSocket:
         payload = _ROUTE.pack(socket.AF_INET, 0, table, 0, 0, _TO_TABLE, 0)
         self._request("add a routing rule", _NEWRULE, _NEW, payload + attribute(_FRA_FWMARK, mark))
 
+    def put_neighbour(self, link: int, address: IPv4Address) -> None:
+        """A permanent ARP entry with `mac_of(address)`."""
+        self._put_entry(_NEIGHBOUR.pack(socket.AF_INET, link, _PERMANENT, 0), address)
+
+    def put_bridge_entry(self, port: int, address: IPv4Address) -> None:
+        """Have the bridge of `port` send frames for `mac_of(address)` there, and never flood."""
+        self._put_entry(_NEIGHBOUR.pack(socket.AF_BRIDGE, port, _NOARP, _MASTER | _STICKY), address)
+
     def put_tunnel_endpoint(self, link: int, remote: IPv4Address) -> None:
         """Make `remote` a gateway on a VXLAN link: its ARP entry and its forwarding entry."""
-        entry = attribute(_NDA_DST, remote.packed) + attribute(_NDA_LLADDR, mac_of(remote))
-        for family, flags in ((socket.AF_INET, 0), (socket.AF_BRIDGE, _SELF)):
-            header = _NEIGHBOUR.pack(family, link, _PERMANENT, flags)
-            self._request(f"add neighbour {remote}", _NEWNEIGH, _PUT, header + entry)
+        self.put_neighbour(link, remote)
+        self._put_entry(_NEIGHBOUR.pack(socket.AF_BRIDGE, link, _PERMANENT, _SELF), remote)
+
+    def _put_entry(self, header: bytes, address: IPv4Address) -> None:
+        entry = attribute(_NDA_DST, address.packed) + attribute(_NDA_LLADDR, mac_of(address))
+        self._request(f"add neighbour {address}", _NEWNEIGH, _PUT, header + entry)
 
     def _add_link(
         self, link: Link, kind: str, options: bytes, namespace: Namespace | None = None
