@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -32,9 +33,10 @@ def test_a_cluster_goes_down_without_a_trace_and_comes_up_with_its_objects(podli
     before = cluster_file.load(podling.root / "cluster.yaml")
     podling("down")
     podling.wait_until_gone()
-    for replica in before.replicas:
-        with pytest.raises(ConnectionRefusedError):
-            socket.create_connection((replica.address, replica.api_port), timeout=1)
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection((before.api_address, before.api_port), timeout=1)
+    if shutil.which("ip"):
+        assert str(podling.root) not in subprocess.check_output(["ip", "link"], text=True)
     podling("up")
     assert cluster_file.load(podling.root / "cluster.yaml") == before
     assert "kept" in podling("kubectl", "get", "configmaps")

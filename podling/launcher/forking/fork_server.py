@@ -209,7 +209,7 @@ class ForkServer:
 
     def _ensure_credentials(self, connection: socket.socket) -> None:
         """Have a child do it, and answer, while this process imports."""
-        if os.fork() == 0:
+        if (pid := os.fork()) == 0:
             try:
                 _forget_parent()
                 answer: dict[str, Any] = {"told": self._processes.ensure_credentials()}
@@ -219,6 +219,7 @@ class ForkServer:
                 connection.sendall(json.dumps(answer).encode() + b"\n")
             finally:
                 os._exit(0)
+        self._children[pid] = "credentials"  # It must not write into a folder that is removed.
         connection.close()
         self._processes.load_first()
 

@@ -14,6 +14,7 @@ from http import HTTPStatus
 import msgspec
 
 from podling import __version__
+from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
 from podling.launcher import addresses, certificates, cluster_file, credentials
 from podling.launcher.addresses import AGENT_PORT

@@ -55,7 +55,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     network = NodeNetwork(layout, cluster, node)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
-    runtime = _runtime(layout, node)
+    runtime = _runtime(layout, node, network.pods)
     kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime),
         client,
@@ -69,7 +69,6 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     parts: list[Component] = [
         LoopLag(metrics),
         runtime,
-        _runtime(layout, node, network.pods),
         informers,
         kubelet,
         PowerSignal(kubelet.shutdown),
