@@ -1,5 +1,7 @@
 """What the API server counts, under upstream's names where the meaning is the same."""
 
+from functools import cache
+
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, generate_latest
 
 from podling.controlplane.apiserver.request.routes import Route
@@ -42,6 +44,9 @@ class ApiMetrics:
             "Revision that the watch cache has come to.",
             registry=registry,
         )
+        # Finding a series takes several times as long as counting in it.
+        self._requests_of = cache(self._requests.labels)
+        self._seconds_of = cache(self._seconds.labels)
 
     def observe(self, route: Route, known: bool, status: int, seconds: float) -> None:
         """A request was answered; `known`: for a resource that is served."""
@@ -53,8 +58,8 @@ class ApiMetrics:
             route.resource if known else "",
             route.subresource if known else "",
         )
-        self._requests.labels(*labels, str(status)).inc()
-        self._seconds.labels(*labels).observe(seconds)
+        self._requests_of(*labels, str(status)).inc()
+        self._seconds_of(*labels).observe(seconds)
 
     def text(self) -> bytes:
         """Prometheus' text format."""

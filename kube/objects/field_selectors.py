@@ -110,13 +110,15 @@ def escape(value: str) -> str:
 
 def _walk(obj: Any, path: tuple[str, ...]) -> Any:
     for step in path:
-        if not isinstance(obj, Mapping):
+        if not isinstance(obj, dict):
             return None
         obj = obj.get(step)
     return obj
 
 
 def _text(value: Any, default: str) -> str:
+    if type(value) is str:
+        return value
     if value is None:
         return default
     if isinstance(value, bool):

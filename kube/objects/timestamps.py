@@ -14,6 +14,7 @@ from functools import lru_cache
 _RFC3339 = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)", re.ASCII)
 
 _MICRO_DIGITS = 6
+_USUAL_LENGTH = len("2006-01-02T15:04:05Z")
 
 
 def format_time(seconds: float) -> str:
@@ -51,6 +52,10 @@ def parse_time(text: str) -> float:
 
     Raises ValueError, with a text for people, for everything RFC 3339 does not allow.
     """
+    return _parse_usual(text) if len(text) == _USUAL_LENGTH else _parse(text)
+
+
+def _parse(text: str) -> float:
     match = _RFC3339.fullmatch(text)
     if match is None:
         raise ValueError(f"{text!r} is not a time such as 2006-01-02T15:04:05Z")
@@ -60,6 +65,9 @@ def parse_time(text: str) -> float:
     except ValueError as error:
         raise ValueError(f"{text!r} is not a time: {error}") from None
     return seconds + (float(f"0.{fraction}") if fraction else 0.0)
+
+
+_parse_usual = lru_cache(maxsize=4096)(_parse)
 
 
 @lru_cache(maxsize=4096)

@@ -167,6 +167,8 @@ class Kubelet:
         await self._events.start()
         await self._recorder.start()
         await self._status.start()
+        if self._config.hollow and self._config.pod_cidr:
+            self._readiness = READY  # nothing is left that could fail, so one write is enough
         await self._node.start()
         self._tasks.spawn(self._become_ready(), name="become-ready")
         if not self._config.hollow:

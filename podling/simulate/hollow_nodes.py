@@ -65,6 +65,7 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
             server_key=NOWHERE,
             client_authority=NOWHERE,
             port=0,
+            addresses=(str(NETWORK + (number << 8) + 1),),
             pod_cidr=f"{NETWORK + (number << 8)}/24",
             labels={config.label: "true"},
             provider_id=f"hollow://{name}",

@@ -69,11 +69,11 @@ class NodeLease:
     async def _renew(self, node_uid: str) -> Object:
         try:
             if self._lease is None:
-                self._lease = await self._client.get(kinds.LEASE, self._node_name, NAMESPACE)
+                return await self._create(node_uid)
             return await self._client.update(kinds.LEASE, self._filled(self._lease))
         except NotFound:
             return await self._create(node_uid)
-        except Conflict:
+        except (AlreadyExists, Conflict):
             self._lease = await self._client.get(kinds.LEASE, self._node_name, NAMESPACE)
             return await self._client.update(kinds.LEASE, self._filled(self._lease))
 
@@ -94,10 +94,7 @@ class NodeLease:
             },
             "spec": {},
         }
-        try:
-            return await self._client.create(kinds.LEASE, self._filled(lease))
-        except AlreadyExists:
-            return await self._client.get(kinds.LEASE, self._node_name, NAMESPACE)
+        return await self._client.create(kinds.LEASE, self._filled(lease))
 
     def _filled(self, lease: Object) -> Object:
         spec = {

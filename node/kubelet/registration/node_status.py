@@ -123,6 +123,7 @@ class NodeStatus:
         }
         try:
             node = await self._client.create(kinds.NODE, wanted)
+            self._reported_at = now
         except AlreadyExists:
             node = await self._client.get(kinds.NODE, report.name)
             missing = {

@@ -94,6 +94,7 @@ class Machines:
         config = replace(
             hollow,
             runtime_socket=channel_to(self._runtimes[name]),
+            addresses=(),
             pod_cidr="",
             provider_id=f"{self.name}://{name}",
             capacity=CAPACITY,
