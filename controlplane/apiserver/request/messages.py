@@ -88,6 +88,8 @@ class ApiResponse:
     """Besides Content-Type and what frames the body. Several warnings are one header, joined with
     commas (RFC 9110, section 5.3)."""
     stream: Stream | None = None
+    web_socket: bool = False
+    """`stream` goes through a WebSocket, if the client asks for one."""
     cookies: tuple[str, ...] = ()
     """Values of `Set-Cookie`, which cannot be joined."""
     tunnel: Tunnel | None = None

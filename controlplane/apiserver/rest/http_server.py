@@ -23,6 +23,7 @@ from podling.controlplane.apiserver.access import impersonation
 from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
+from podling.controlplane.apiserver.rest import web_socket_body
 from podling.controlplane.apiserver.rest.connections import Acceptor, PeerTimeouts, listen
 from podling.controlplane.apiserver.rest.request_bodies import BodyBudget, BodyShare, RequestBody
 from podling.controlplane.apiserver.rest.request_handler import error_response
@@ -174,6 +175,10 @@ class HttpServer:
             return http_upgrade.Finished()
         if response.stream is None:
             return _whole(request, response)
+        if response.web_socket:
+            served = await web_socket_body.serve(request, response.stream)
+            if served is not None:
+                return served
         return await _stream(request, response, self._coalescer)
 
     async def _identify(self, request: web.BaseRequest) -> tuple[User, errors.ApiError | None]:

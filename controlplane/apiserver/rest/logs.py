@@ -94,7 +94,10 @@ class RestLogs:
                 await opened.__aexit__(None, None, None)
             raise refusal(stream.status, text)
         return ApiResponse(
-            200, content_type="text/plain", stream=_LogBody(opened, stream, address).write
+            200,
+            content_type="text/plain",
+            stream=_LogBody(opened, stream, address).write,
+            web_socket=True,
         )
 
 

@@ -6,6 +6,7 @@ SPDY/3.1    `v4.channel.k8s.io`: a stream for each channel, named by its header 
 """
 
 import asyncio
+import json
 from collections.abc import Awaitable, Callable
 from typing import Final, Protocol
 
@@ -23,7 +24,9 @@ ERROR: Final = 3
 RESIZE: Final = 4
 CLOSE: Final = 255
 
-WEB_SOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
+V1 = "channel.k8s.io"
+"""Its channel ERROR has the text of a failure, not a Status."""
+WEB_SOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", V1)
 SPDY_PROTOCOLS = ("v4.channel.k8s.io",)
 STREAM_TYPES = {
     "stdin": STDIN,
@@ -77,7 +80,10 @@ class WebSocketClient:
         await self._socket.send_bytes(bytes((channel,)) + data)
 
     async def finish(self, status: bytes) -> None:
-        await self.send(ERROR, status)
+        if self._socket.ws_protocol == V1:
+            status = json.loads(status).get("message", "").encode()
+        if status:
+            await self.send(ERROR, status)
         await self._socket.close()
 
 
