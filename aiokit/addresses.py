@@ -65,7 +65,7 @@ def local_source_socket(kind: int, client: str, endpoint: str) -> socket.socket 
 def check_free(address: str) -> None:
     """Raise OSError if no socket can listen on `address` (`host:port`; brackets around IPv6).
 
-    It says why in the system's words. The gRPC library does not: its error tells where to find
+    It says why in the system's words. The gRPC library does not: its error says where to find
     more, and a line of its own goes to stderr. As another may take the address right after, what
     listens has to look at its own errors as well.
     """

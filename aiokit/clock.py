@@ -2,7 +2,7 @@
 
 The event loop is the clock of asynchronous code (`loop.time()`, `asyncio.sleep`); pure code is
 handed `now`. Wall time is only for what people and other machines read: timestamps in objects,
-certificates and logs. Whoever prints one takes a `WallClock` in the constructor, so that a
+certificates and logs. Code that prints one takes a `WallClock` in the constructor, so that a
 simulation can hand in its own.
 """
 

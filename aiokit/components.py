@@ -76,7 +76,7 @@ async def run(
 ) -> int:
     """Run `components` until a signal or `stop`; return the process's exit code (0 or 1).
 
-    An OSError at the start, or one of `expected`, is for whoever runs the process, who is told in a
+    An OSError at the start, or one of `expected`, is the operator's to fix, and is logged in a
     line; any other is a defect, and is logged with its traceback.
     """
     loop = asyncio.get_running_loop()
@@ -91,8 +91,8 @@ async def run(
         await stop.asked()
         log.info("stopping")
     except Exception as error:
-        told = isinstance(error, (OSError, *expected)) and str(error)
-        log.error("%s did not start: %s", started[-1].name, error, exc_info=None if told else error)
+        actionable = isinstance(error, (OSError, *expected)) and str(error)
+        log.error("%s did not start: %s", started[-1].name, error, exc_info=None if actionable else error)
         stop.failure = error
     finally:
         await _stop_all(started)

@@ -5,7 +5,7 @@
            <============ bytes, passed on by A ======>
 
 `accept` takes a connection over from aiohttp's server, `request` asks another server for one, and
-`relay` joins two. WebSocket and SPDY pass alike, since nobody on the way reads them.
+`relay` joins two. WebSocket and SPDY pass alike, since no intermediary reads them.
 """
 
 import asyncio
@@ -43,7 +43,7 @@ class UpgradeError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """Both directions of a connection that nobody else uses."""
+    """Both directions of a connection with a single owner."""
 
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
@@ -51,7 +51,7 @@ class Connection:
 
 @dataclass(frozen=True, slots=True)
 class Upgrade:
-    """The other server's answer. Whoever has it closes the connection."""
+    """The other server's answer. Its owner closes the connection."""
 
     status: int
     connection: Connection

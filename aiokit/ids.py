@@ -1,6 +1,6 @@
 """Where identifiers and secrets come from: the only file that may draw them from the system.
 
-Whoever needs one takes an `IdSource` (or a `random.Random`) in the constructor, so that a
+Code that needs one takes an `IdSource` (or a `random.Random`) in the constructor, so that a
 simulation can hand in a seeded one.
 """
 
@@ -30,5 +30,5 @@ def random_word(length: int) -> str:
 
 
 def system_rng() -> random.Random:
-    """Rng seeded by the system, for whoever draws jitter or breaks ties in the real world."""
+    """An rng seeded by the system, for jitter and tie-breaking outside simulations."""
     return random.Random(secrets.randbits(64))

@@ -4,8 +4,9 @@ Who waits for messages needs the processor seldom, but soon. Where many others w
 thread that wakes up wait until most of them have had their turn: with fifty of them on two
 processors that is a tenth of a second, for each message, and in all a fiftieth of the time.
 
-* Anybody may ask for shorter turns, and gets the first of them earlier; all in all that is no more
-  time than before (Linux 6.12: sched_runtime in sched_setattr(2); earlier kernels take no notice).
+* Any process may ask for shorter turns, and gets the first of them earlier; all in all that is no
+  more time than before (Linux 6.12: sched_runtime in sched_setattr(2); earlier kernels take no
+  notice).
 * Who has the privilege may have more of the time (nice(1), CAP_SYS_NICE).
 """
 

@@ -1,4 +1,4 @@
-"""Tells the service manager that started this process how it is doing (systemd: sd_notify(3))."""
+"""Notifies the service manager of this process's state (systemd: sd_notify(3))."""
 
 import logging
 import os
@@ -53,4 +53,4 @@ class SystemdNotifier:
                 notice.connect(name)
                 notice.sendall(text.encode())
         except OSError as error:
-            log.warning("the service manager at %s could not be told %s: %s", name, text, error)
+            log.warning("the service manager at %s could not be notified of %s: %s", name, text, error)

@@ -1,7 +1,7 @@
 """The one way to start a task: named, owned, its death noticed.
 
-The event loop holds tasks weakly and nobody reads the exception of a forgotten one; both lose work
-in silence. So every task belongs to a `TaskSet`, whose owner closes it.
+The event loop holds tasks weakly and nothing reads the exception of a forgotten one; both lose work
+silently. So every task belongs to a `TaskSet`, whose owner closes it.
 """
 
 import asyncio
@@ -13,7 +13,7 @@ log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
-#: Told the name of the task that died, and of what.
+#: Called with the name of the task that failed, and its exception.
 OnDeath = Callable[[str, BaseException], None]
 
 
@@ -22,7 +22,7 @@ class TaskSet:
 
     A task that ends with an exception is logged with its name, and reported to `on_death` if given
     (a component passes what stops the process). To be cancelled is not a death; to end of a
-    cancellation that nobody asked this task for is one: gRPC raises such where a call has ended.
+    cancellation that was not requested is one: gRPC raises such where a call has ended.
     `close()` cancels what still runs and waits for it; used as an asynchronous context manager,
     leaving closes.
     """
@@ -74,4 +74,4 @@ class TaskSet:
 def _death(task: "asyncio.Task[Any]") -> BaseException | None:
     if not task.cancelled():
         return task.exception()
-    return None if task.cancelling() else asyncio.CancelledError("nobody asked for it")
+    return None if task.cancelling() else asyncio.CancelledError("unexpected cancellation")

@@ -1,4 +1,4 @@
-"""The Kubernetes API server: one core of plain functions, with faces around it.
+"""The Kubernetes API server: one core of plain functions, with frontends around it.
 
 The life of a request, and the folders it passes:
 

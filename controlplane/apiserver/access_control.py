@@ -22,7 +22,7 @@ from podling.kube.objects import errors, meta
 T = TypeVar("T")
 
 PUBLIC = "system:public-info-viewer"
-"""Lets everybody read health and version: also while the store cannot be read, and says why."""
+"""Lets all users read health and version: also while the store cannot be read, and says why."""
 
 
 class AccessControl:

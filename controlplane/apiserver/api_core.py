@@ -1,6 +1,6 @@
 """The API server without its sockets: store, cache, pipeline and the REST interface as a function.
 
-The HTTP server, the gRPC service and the in-process transport are faces of this.
+The HTTP server, the gRPC service and the in-process transport are frontends of this.
 """
 
 import asyncio

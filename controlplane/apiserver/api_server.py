@@ -46,8 +46,8 @@ class ApiServerDependencies:
 class ApiServer:
     """Component: listens when `start` returns; ready as soon as the store can be read and written.
 
-    `core` is there from the beginning, for other faces of the same server: `core.handler.handle`
-    answers requests without a network.
+    `core` is there from the beginning, for other frontends of the same server:
+    `core.handler.handle` answers requests without a network.
     """
 
     name = "apiserver"

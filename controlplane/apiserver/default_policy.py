@@ -1,6 +1,6 @@
 """The default roles and bindings, made what they are to be each time a server starts.
 
-Everybody but the masters waits for them, so a new cluster gets them in a few transactions. Source:
+Every user but the masters waits for them, so a new cluster gets them in a few transactions. Source:
 the section "Auto-reconciliation" of the Kubernetes document "Using RBAC Authorization".
 """
 
@@ -39,7 +39,7 @@ class DefaultPolicy:
         self._user = user
 
     async def ensure(self) -> None:
-        """Create what is missing, and give back what was taken away from the rest."""
+        """Create what is missing, and restore what was removed from the rest."""
         complete = False
         while not complete:
             missing, changed = self._compare(policy.for_new_cluster())

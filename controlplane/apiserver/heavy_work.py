@@ -3,8 +3,8 @@
 A request costs some 10 us for each value in its objects: they are parsed, checked, given defaults,
 validated. So work is weighed by values before it begins. Light work is done inline; what is
 not goes to one thread, which shares the interpreter with the loop and never has it for longer than
-SWITCH_INTERVAL while the loop is waiting for it. The lightest that waits is next, so whoever sends
-many heavy requests waits behind everybody else, not the other way round.
+SWITCH_INTERVAL while the loop is waiting for it. The lightest that waits is next, so a client that
+sends many heavy requests waits behind all others, not the other way round.
 """
 
 import asyncio
@@ -72,7 +72,7 @@ class HeavyWork:
         """In the thread, once for each that waits."""
         _, _, result, work = self._line.get_nowait()
         if not result.set_running_or_notify_cancel():
-            return  # Nobody waits for it any more.
+            return  # The request was cancelled.
         try:
             result.set_result(work())
         except BaseException as error:  # noqa: BLE001 - it is raised where the result is awaited

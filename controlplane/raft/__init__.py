@@ -1,6 +1,6 @@
 """Raft consensus as a machine without I/O.
 
-It is told of ticks, messages and proposals (commands, and changes of membership), and says what to
+It takes ticks, messages and proposals (commands, and changes of membership), and says what to
 persist, send and apply. It imports no clock, rng, socket, disk or event loop: rng come in through
 the constructor, time is a count of ticks, and everything it wants done comes out as one value, a
 `Ready`.

@@ -1,4 +1,4 @@
-"""What a core is told when it is built."""
+"""Configuration of a Raft core."""
 
 from dataclasses import dataclass
 
@@ -14,7 +14,7 @@ class Config:
     vote takes milliseconds, so more spread would only cost time. A leader that hears no majority
     for this long steps down. Ten times `heartbeat_ticks` is usual."""
     heartbeat_ticks: int = 4
-    """How often a leader tells that it is there."""
+    """The interval between a leader's heartbeats."""
     max_append_bytes: int = 1024 * 1024
     """Entries in one message, unless a single entry is larger. Small enough to keep heartbeats from
     waiting behind it, large enough to make messages few."""

@@ -51,7 +51,7 @@ def decode(data: bytes) -> Configuration:
 def read_groups(
     data: bytes, at: int, counts: Sequence[int]
 ) -> tuple[frozenset[int], frozenset[int], frozenset[int]]:
-    """Voters, outgoing and learners: so many ids of each begin at `at`. Raises struct.error."""
+    """Voters, outgoing and learners: this many ids of each begin at `at`. Raises struct.error."""
     members = iter(struct.unpack_from(f"<{sum(counts)}Q", data, at))
     voters, outgoing, learners = (frozenset(islice(members, count)) for count in counts)
     return voters, outgoing, learners

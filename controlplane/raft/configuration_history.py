@@ -12,7 +12,7 @@ from podling.controlplane.raft.quorum import Configuration
 
 
 class ConfigurationHistory:
-    """Follows the log: told of all that is appended to it, cut off and compacted."""
+    """Follows the log through every append, truncation and compaction."""
 
     def __init__(self, snapshot: SnapshotMeta, entries: Iterable[Entry]) -> None:
         """Raises UnknownConfiguration, as `append` does."""
@@ -54,6 +54,6 @@ class ConfigurationHistory:
         return next(item for start, item in reversed(self._items) if start <= index)
 
     def forget_before(self, index: int) -> None:
-        """Nobody will ask for a configuration of before `index` any more."""
+        """Drop the configurations from before `index`."""
         while len(self._items) > 1 and self._items[1][0] <= index:
             del self._items[0]

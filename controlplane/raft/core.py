@@ -52,7 +52,7 @@ def step(raft: Raft, message: Message) -> None:
 def _enter_higher_term(raft: Raft, message: Message) -> bool:
     """Follow a higher term, if the message gives reason to; False to ignore the message.
 
-    A pre-vote and its granting speak of a term that nobody has entered yet.
+    A pre-vote and its granting speak of a term that no member has entered yet.
     """
     if isinstance(message, VoteRequest):
         if election.in_lease(raft, message):
@@ -70,9 +70,9 @@ def _enter_higher_term(raft: Raft, message: Message) -> bool:
 
 
 def _reject_stale_term(raft: Raft, message: Message) -> None:
-    """The sender is behind. Tell those who would otherwise never learn it."""
+    """The sender is behind. Reply if it would not learn the new term otherwise."""
     if isinstance(message, FROM_LEADER):
-        # A leader that everybody ignores must find out that there is a higher term.
+        # A leader that every follower ignores must find out that there is a higher term.
         raft.send(HeartbeatResponse(raft.id, message.sender, raft.term))
     elif isinstance(message, VoteRequest) and message.pre:
         raft.send(VoteResponse(raft.id, message.sender, raft.term, granted=False, pre=True))

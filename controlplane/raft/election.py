@@ -14,7 +14,7 @@ from podling.controlplane.raft.state import Raft, Role
 
 
 def tick(raft: Raft) -> None:
-    """A tick of anybody but the leader."""
+    """A tick of any member but the leader."""
     raft.election_elapsed += 1
     if raft.election_elapsed >= raft.election_timeout:
         if raft.can_campaign:
@@ -27,7 +27,7 @@ def tick(raft: Raft) -> None:
 def campaign(raft: Raft, *, pre: bool = True, force: bool = False) -> None:
     """Stand for election; with `pre` only after a majority says that it would vote.
 
-    `force` asks voters not to insist on the leader they have: it asked for this itself.
+    `force` makes voters ignore their leader's lease: that leader requested the transfer.
     """
     if raft.role is Role.LEADER or not raft.can_campaign:
         return
@@ -61,7 +61,7 @@ def in_lease(raft: Raft, request: VoteRequest) -> bool:
 def handle_vote_request(raft: Raft, request: VoteRequest) -> None:
     """Grant at most one vote a term, first come first served, to an up-to-date log only."""
     free = raft.vote == request.sender or (raft.vote == NONE and raft.leader == NONE)
-    # A pre-vote gives nothing away, so it depends on the term asked about alone.
+    # A pre-vote gives nothing away, so it depends on the proposed term alone.
     free = free or (request.pre and request.term > raft.term)
     granted = free and raft.log.is_up_to_date(request.last_index, request.last_term)
     term = request.term if granted else raft.term
@@ -120,7 +120,7 @@ def handle_transfer_request(raft: Raft, request: TransferRequest) -> None:
     if target == raft.id or target not in raft.configuration.voters:
         return
     if raft.transfer_target == NONE:
-        # It has one election timeout to succeed, however often it is asked for.
+        # It has one election timeout to succeed, however often it is requested.
         raft.transfer_elapsed = 0
     raft.transfer_target = target
     if raft.progress[target].match_index == raft.log.last_index:

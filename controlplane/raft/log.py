@@ -182,7 +182,7 @@ class RaftLog:
             raise EntriesLost(
                 f"entry {index} is committed, but this log ends with {self.last_index}: entries "
                 "that this member had acknowledged are gone from its disk; remove it from the "
-                "cluster, and add it anew with an empty data directory"
+                "cluster, and add it again with an empty data directory"
             )
         self.committed = index
         return True

@@ -54,7 +54,7 @@ def _check_possible(proposed: Configuration) -> None:
     if proposed.outgoing:
         raise ProposalRefused(Refusal.INVALID, "joint configurations are made by the leader alone")
     if not proposed.voters:
-        raise ProposalRefused(Refusal.INVALID, "nobody would vote")
+        raise ProposalRefused(Refusal.INVALID, "no member would vote")
     if proposed.voters & proposed.learners:
         raise ProposalRefused(Refusal.INVALID, "a member is to be both voter and learner")
     if NONE in proposed.members:

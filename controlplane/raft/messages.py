@@ -30,7 +30,7 @@ class EntryKind(IntEnum):
 class Entry(NamedTuple):
     """One position of the replicated log. The same (index, term) is the same entry everywhere."""
 
-    index: int  # type: ignore[assignment]  # hides tuple.index, which nobody needs here
+    index: int  # type: ignore[assignment]  # hides tuple.index, which is not used here
     term: int
     kind: EntryKind
     data: bytes
@@ -116,14 +116,14 @@ class VoteResponse(Message):
 
 @dataclass(frozen=True, slots=True)
 class AppendRequest(Message):
-    """AppendEntries with entries, or empty to tell a new commit index."""
+    """AppendEntries with entries, or empty to announce a new commit index."""
 
     previous_index: int
     previous_term: int
     entries: tuple[Entry, ...]
     commit: int
     quiet: bool = False
-    """Only tells a commit index: no answer is wanted, unless to reject it."""
+    """Only carries a commit index: the follower responds only to reject it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,7 +174,7 @@ class TimeoutNow(Message):
 
 @dataclass(frozen=True, slots=True)
 class TransferRequest(Message):
-    """A follower asks the leader to hand over to `target` (`NONE`: whoever is furthest)."""
+    """A follower requests a leadership transfer to `target` (`NONE`: the most up to date)."""
 
     target: int
 

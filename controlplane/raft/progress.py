@@ -77,7 +77,7 @@ class Progress:
     active: bool = False
     """Heard from since the leader last checked its quorum."""
     sent_commit: int = 0
-    """Highest commit index told to it in this term."""
+    """Highest commit index sent to it in this term."""
 
     def has_all(self, last_index: int) -> bool:
         """Whether the follower is known to have the log up to `last_index`."""

@@ -31,7 +31,7 @@ class Configuration:
 
     @property
     def members(self) -> frozenset[int]:
-        """Everybody to whom a leader replicates."""
+        """All members to which a leader replicates."""
         return self.voters | self.outgoing | self.learners
 
     def halves(self) -> tuple[frozenset[int], ...]:
@@ -51,7 +51,7 @@ def committed_index(configuration: Configuration, acknowledged: Mapping[int, int
 
 
 def vote_result(configuration: Configuration, votes: Mapping[int, bool]) -> VoteResult:
-    """Where an election stands; `votes` has the answers received so far, of anybody."""
+    """Where an election stands; `votes` has the answers received so far, from any member."""
     results = {_majority_vote(half, votes) for half in configuration.halves()}
     if VoteResult.LOST in results:
         return VoteResult.LOST

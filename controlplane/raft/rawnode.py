@@ -1,4 +1,4 @@
-"""The public face of the core: events in, `Ready` out (the package's docstring has the loop)."""
+"""The public interface of the core: events in, `Ready` out (the package's docstring has the loop)."""
 
 from collections import deque
 from collections.abc import Sequence
@@ -82,7 +82,7 @@ class RawNode:
 
     def __init__(self, config: Config, stored: StoredState, rng: "random.Random") -> None:
         self.raft = Raft(config, stored, rng)
-        """For reading by tests and `describe`; nobody else looks inside."""
+        """Read-only, for tests and `describe`."""
         self._number = 0
         self._writing = 0
         """Number of the last Ready that has something to write."""
@@ -135,7 +135,7 @@ class RawNode:
     ) -> Proposed:
         """Append `commands`, or pass them on to the leader under the number `request`.
 
-        `patient` tells the leader's driver that they may wait for its next heartbeat.
+        `patient` signals to the leader's driver that they may wait for its next heartbeat.
 
         Raises ProposalRefused, and nothing is written, if there is no leader or it takes nothing
         now. What was passed on may still be refused: `Ready.refused` has its number then.
@@ -183,7 +183,7 @@ class RawNode:
         return raft.leader != NONE
 
     def transfer_leadership(self, target: int = NONE) -> None:
-        """Ask the leader, this member or another, to hand over (`NONE`: to whoever is furthest).
+        """Request a leadership transfer, at any member (`NONE`: to the most up-to-date voter).
 
         To a voter that stays one; the leader ignores anything else.
         """
@@ -222,7 +222,7 @@ class RawNode:
         self.raft.log.compact(compact_to)
 
     def step_down(self) -> None:
-        """Stop leading, because this member cannot write: somebody who can is to take over.
+        """Step down because this member cannot write, so that another one takes over.
 
         For the driver to call when a write takes too long. The member follows and votes on, as far
         as it can without writing, but stands for election no more until a write is `persisted`.

@@ -1,6 +1,6 @@
 """Linearizable reads without a log entry (thesis 6.4).
 
-A read may be answered at an index that was committed when it was asked, once a majority has
+A read may be answered at an index that was committed when it was requested, once a majority has
 confirmed that the leader still leads. All reads that come while one round of confirmation is under
 way wait for the next and share it, so a thousand of them cost two messages a follower.
 """

@@ -38,19 +38,19 @@ def own_log_written(raft: Raft) -> None:
 def flush(raft: Raft) -> None:
     """LEADER: send every follower what it may be sent now.
 
-    A commit index that is new since the last flush is not told by itself yet: whoever proposed what
-    is committed now often proposes the next thing at once, and then it rides along.
+    A commit index that is new since the last flush is not sent by itself yet: the client that
+    proposed what is committed now often proposes the next thing at once, and then it rides along.
     """
     committed, last_index = raft.log.committed, raft.log.last_index
     old_news = raft.flushed_commit == committed
     raft.flushed_commit = committed
     for peer in raft.peers:
         progress = raft.progress[peer]
-        told = False
+        commit_sent = False
         while progress.next_index <= last_index and not progress.paused:
             _send_append(raft, peer, progress)
-            told = True
-        if old_news and not told and progress.state is State.REPLICATE:
+            commit_sent = True
+        if old_news and not commit_sent and progress.state is State.REPLICATE:
             knows_less = progress.sent_commit < min(committed, progress.next_index - 1)
             if knows_less:
                 _send_append(raft, peer, progress, quiet=True)
@@ -80,7 +80,7 @@ def _send_append(raft: Raft, peer: int, progress: Progress, *, quiet: bool = Fal
 
 def _send_snapshot(raft: Raft, peer: int, progress: Progress) -> None:
     if not progress.active:
-        # Nobody there to take it; its next heartbeat response tries again.
+        # The follower is inactive; its next heartbeat response tries again.
         progress.become_probe()
         progress.probing = True
         return
@@ -125,7 +125,7 @@ def handle_append_response(raft: Raft, response: AppendResponse) -> None:
 
 
 def broadcast_heartbeat(raft: Raft) -> None:
-    """LEADER: tell everybody that it is there, and ask for the round of reads under way.
+    """LEADER: send heartbeats to all peers, with the current round of ReadIndex requests.
 
     A follower that has everything need not answer, except once for each check of the quorum: in a
     cluster at rest, answers would cost as much as all else.

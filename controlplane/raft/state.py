@@ -41,7 +41,7 @@ class Role(Enum):
 
 @dataclass(slots=True)
 class Outbox:
-    """What the driver is to be told at the next Ready."""
+    """Output that the next Ready passes to the driver."""
 
     messages: list[Message] = field(default_factory=list)
     """May leave at once."""
@@ -105,7 +105,7 @@ class Raft:
         """Ticks since a leader was heard or, if leading, since the quorum was last checked."""
         self.heartbeat_elapsed = 0
         self.election_timeout = 0
-        """Ticks, drawn anew whenever the role or the term changes."""
+        """Ticks, drawn again whenever the role or the term changes."""
         self._reset_timers()
         self.commit_as_only_voter()
 
@@ -121,7 +121,7 @@ class Raft:
 
     @property
     def peers(self) -> list[int]:
-        """Everybody else, in a fixed order."""
+        """All other members, in a fixed order."""
         return sorted(self.configuration.members - {self.id})
 
     @property
@@ -129,8 +129,8 @@ class Raft:
         """Whether this member may stand for election: voters may.
 
         So may one that is a voter no more, until it knows that this is committed: it may be the
-        only one with that entry, and then nobody else can win (thesis 4.2.2). Its own vote does not
-        count.
+        only one with that entry, and then no other member can win (thesis 4.2.2). Its own vote does
+        not count.
         """
         known = self.log.configurations.at(self.log.committed)
         is_voter = self.id in self.configuration.all_voters or self.id in known.all_voters
@@ -144,10 +144,11 @@ class Raft:
     def commit_as_only_voter(self) -> None:
         """Commit a change of the members that only this one had to agree to, if its disk has it.
 
-        Whoever is the only voter adds a second one before that is started, so the second must not
-        be needed to decide that. Nor may it be after a crash: who added it was not told, perhaps,
-        and finds it among the members then. Nobody can be elected without this member's vote, and
-        nobody gets that without the entry, so it cannot be overwritten, whoever leads now.
+        A single voter adds a second one before that is started, so the second must not
+        be needed to decide that. Nor may it be after a crash: the client that added it may have had
+        no response, and finds it among the members then. No member can be elected without this
+        member's vote, and no member gets that without the entry, so it cannot be overwritten,
+        whoever leads now.
         """
         index = self.log.configurations.decided_by(self.id)
         if index <= self.log.stable and self.log.commit_to(index):

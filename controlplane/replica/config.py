@@ -1,4 +1,4 @@
-"""What a replica is told when it is built."""
+"""Configuration of a replica."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from podling.controlplane.wal.log_writer import SEGMENT_BYTES
 
 @dataclass(frozen=True, slots=True)
 class ReplicaConfig:
-    """Everything a replica must know beside its collaborators. Durations are in seconds."""
+    """Everything a replica must know beside its dependencies. Durations are in seconds."""
 
     name: str
     """This member's name, the same as `members[member_id].name`."""
@@ -24,7 +24,7 @@ class ReplicaConfig:
     data_dir: Path
     """Owned by this replica alone; bound to the cluster and member id when first used."""
     heartbeat_interval: float = 0.1
-    """How often a leader without work tells its followers that it is there."""
+    """The interval between the heartbeats of an idle leader."""
     election_timeout: float = 1.0
     """A follower that hears nothing for this long (up to half as much more, by rng) campaigns."""
     snapshot_count: int = 10_000
@@ -47,7 +47,7 @@ class ReplicaConfig:
     segment_bytes: int = SEGMENT_BYTES
     """A file of the log is closed when it has grown beyond this, and the next one begun."""
     request_timeout: float = 5.0
-    """How long whatever is asked of this replica may take, unless the caller says so."""
+    """The default timeout of a request to this replica."""
     stop_timeout: float = 2.0
     """How long `stop` may take to hand leadership over."""
     join: bool = False

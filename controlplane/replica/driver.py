@@ -43,7 +43,7 @@ from podling.controlplane.replica.transport import Transport
 log = logging.getLogger(__name__)
 
 READ_RETRY = 0.5
-"""Seconds after which a read that the leader has not answered is asked again, as in etcd."""
+"""Seconds after which a read that the leader has not answered is retried, as in etcd."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,12 +61,12 @@ class DriverDependencies:
     changes: PendingChange
     roster: Roster
     numbered_from: int
-    """What is asked of leaders has numbers above this one."""
+    """Requests to leaders are numbered above this."""
 
 
 @dataclass(frozen=True, slots=True)
 class DriverCallbacks:
-    """Whom a driver tells."""
+    """The callbacks through which a driver reports."""
 
     leader_changed: Callable[[], None]
     """The role, the term, the leader or `Driver.leads` is another."""
@@ -102,7 +102,7 @@ class Driver:
         self.stopped = False
         self._request = dependencies.numbered_from
         self._refused = False
-        """Proposals were refused; they stand in line until the next tick or leader."""
+        """Proposals were refused; they stay queued until the next tick or leader."""
         self._batcher = ProposalBatcher(self._loop, self.wake)
         self._patient: list[ProposeRequest] = []
         """What followers have passed on and may wait for this leader's next heartbeat."""
@@ -128,7 +128,7 @@ class Driver:
             self._loop.call_soon(self._flush)
 
     def stop(self, error: ReplicaStopped) -> None:
-        """Do nothing more; whoever waits gets `error`, or hears that the outcome is unknown."""
+        """Stop; pending requests fail with `error`, or with an unknown outcome."""
         self.stopped = True
         self._batcher.stop()
         self._proposals.close(error)
@@ -139,9 +139,9 @@ class Driver:
         """This member cannot go on: its disk failed, its state machine raised, its log is bad."""
         if self.stopped:
             return
-        # What is no defect is told in a line: its text says what to do.
-        told = isinstance(error, (EntriesLost, ReplicaError))
-        log.critical("%s ends: %s", self._name, error, exc_info=None if told else error)
+        # An expected error is logged without a traceback: its text says what to do.
+        actionable = isinstance(error, (EntriesLost, ReplicaError))
+        log.critical("%s ends: %s", self._name, error, exc_info=None if actionable else error)
         self.stop(ReplicaStopped(f"{self._name} has failed: {error}"))
         self._callbacks.failed(self._name, error)
 
@@ -229,7 +229,7 @@ class Driver:
             self.fail(error)
 
     def _submit(self) -> None:
-        """Give the core the proposals and reads that stand in line."""
+        """Give the core the proposals and reads that are queued."""
         proposals, reads = self._proposals, self._reads
         while proposals.waiting and not self._refused:
             patient = proposals.patient
@@ -334,7 +334,7 @@ class Driver:
         self.update_members()
 
     def update_members(self) -> None:
-        """Tell the transport who the members are."""
+        """Update the transport's list of members."""
         roster, in_force = self._roster, self._node.configuration
         self._transport.set_members(
             roster.reached(in_force), roster.membership.removed, roster.newest(in_force).version
@@ -356,7 +356,7 @@ class Driver:
                 "%s is %s in term %d, leader %s",
                 self._name, node.role.value, node.term, self._shown(node.leader),
             )  # fmt: skip
-            # What was asked of the leader before will not be answered.
+            # Requests to the previous leader will not be answered.
             self._reads.retry()
             self._refused = False
             self.wake()

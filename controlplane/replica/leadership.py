@@ -1,9 +1,9 @@
-"""Who leads, as this replica knows it, and who wants to be told."""
+"""The leader as this replica knows it, and the subscribers to changes of it."""
 
 import asyncio
 from collections.abc import Callable
 
-#: Told whether this replica leads, and the term in which it does or no longer does.
+#: Called with whether this replica leads, and the term in which it does or no longer does.
 OnLeadership = Callable[[bool, int], None]
 
 

@@ -33,7 +33,7 @@ class PeerEvents:
 
     @property
     def membership(self) -> Membership:
-        # Whoever joins may be the one whose vote is needed to commit that it does.
+        # A joining member may be the one whose vote is needed to commit that it does.
         return self._running.roster.newest(self._running.node.configuration)
 
     def received(self, messages: Sequence[Message]) -> None:
@@ -51,7 +51,7 @@ class PeerEvents:
             self._campaign_in(rank * self._config.heartbeat_interval / 2)
 
     def started(self) -> None:
-        """A single member need not wait for anybody."""
+        """A single member need not wait for peers."""
         if self._running.node.configuration.voters == {self._config.member_id}:
             self.campaign_first()
 

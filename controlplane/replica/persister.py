@@ -12,9 +12,9 @@ from podling.controlplane.raft.rawnode import Ready
 from podling.controlplane.wal.disk import Worker
 from podling.controlplane.wal.log_writer import Job, LogWriter
 
-#: Told the Readies that are on disk now, oldest first.
+#: Called with the Readies that are on disk now, oldest first.
 OnWritten = Callable[[Sequence[Ready]], None]
-#: Told that the disk failed; nothing is written any more.
+#: Called when the disk failed; nothing is written any more.
 OnFailure = Callable[[BaseException], None]
 
 

@@ -1,4 +1,4 @@
-"""When to hand over the proposals that stand in line.
+"""When to submit the proposals that are queued.
 
 What a batch costs, in messages, writes to disk and turns of the loop, hardly depends on its size.
 So while one is on its way the next gathers, as in group commit. And when one is done, those who
@@ -15,7 +15,7 @@ import asyncio
 from collections.abc import Callable
 
 MAX_DELAY = 0.005
-"""Seconds for which proposals may be held at most: in case the way is long, or nobody comes."""
+"""The longest delay of a proposal, in seconds: round trips may be slow, or no more may come."""
 DELAY_EACH = 0.00025
 """Seconds for each proposal of the last batch, for which those that come after it are waited for;
 about what it takes a client over gRPC to be answered and ask again."""
@@ -36,7 +36,7 @@ class ProposalBatcher:
         """Whether the timer runs because others are on their way."""
 
     def hold(self, queued: int, *, in_flight: bool) -> bool:
-        """Whether to hold the proposals in line, as many as there are, a moment longer."""
+        """Whether to delay the queued proposals a moment longer, given their number."""
         if not in_flight and queued >= self._last:
             return False
         if self._timer is None or (self._behind_others and not in_flight):
@@ -49,7 +49,7 @@ class ProposalBatcher:
         return self._loop.time() < self._until
 
     def submitted(self, count: int) -> None:
-        """So many have gone."""
+        """Record how many proposals were submitted."""
         self._last = count
         self.stop()
 

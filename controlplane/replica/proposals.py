@@ -8,7 +8,7 @@ another term refuses it. Entries' terms never decrease along a log. So when an e
 is applied and the proposal has not been, it is lost for certain, and may be proposed again:
 
     handed over in term 3   entry of term 3 applied, the proposal's own   -> its result
-                            entry of term 4 applied                       -> lost: back in line
+                            entry of term 4 applied                       -> lost: queued again
                             time is up                                    -> unknown
 """
 
@@ -49,7 +49,7 @@ class Proposal:
     patient: bool = False
     """It may wait for the leader's next heartbeat."""
     term: int = 0
-    """In which it was handed over; 0 while it stands in line."""
+    """The term in which it was submitted; 0 while it is queued."""
 
 
 def command_of(data: bytes) -> bytes:
@@ -88,17 +88,17 @@ class Proposals:
 
     @property
     def waiting(self) -> bool:
-        """Whether any stand in line."""
+        """Whether any are queued."""
         return bool(self._queue)
 
     @property
     def queued(self) -> int:
-        """How many stand in line."""
+        """How many are queued."""
         return len(self._queue)
 
     @property
     def patient(self) -> bool:
-        """Whether all that stand in line may wait for the leader's next heartbeat."""
+        """Whether all that are queued may wait for the leader's next heartbeat."""
         return all(each.patient for each in self._queue)
 
     @property
@@ -114,7 +114,7 @@ class Proposals:
         *,
         patient: bool = False,
     ) -> Proposal:
-        """Put a command in line; raises ProposalTooLarge or TooManyProposals."""
+        """Queue a command; raises ProposalTooLarge or TooManyProposals."""
         size = len(command)
         if size > self._max_command_bytes:
             raise ProposalTooLarge(f"{size} bytes; at most {self._max_command_bytes} are allowed")
@@ -130,7 +130,7 @@ class Proposals:
         return proposal
 
     def forget(self, proposal: Proposal) -> None:
-        """Nobody waits for it any more."""
+        """The caller has stopped waiting for it."""
         if proposal.term:
             if self._submitted.pop(proposal.sequence, None) is not None:
                 self._release(proposal)
@@ -139,7 +139,7 @@ class Proposals:
             self._release(proposal)
 
     def take(self, max_bytes: int) -> list[Proposal]:
-        """The first in line, at least one, as far as `max_bytes` go."""
+        """The first in the queue, at least one, as far as `max_bytes` go."""
         taken: list[Proposal] = []
         size = 0
         while self._queue:
@@ -170,7 +170,7 @@ class Proposals:
         self.requeue(again)
 
     def applied(self, data: bytes, result: object) -> None:
-        """The command in this envelope was applied; tell whoever waits here, if anybody does."""
+        """The command in this envelope was applied; wake its proposer, if that waits here."""
         if not data.startswith(self._head):
             return
         (sequence,) = _SEQUENCE.unpack_from(data, _HEAD.size)
@@ -212,7 +212,7 @@ class Proposals:
             self._fail(proposal, NoLeader("no leader took the proposal in time"))
 
     def close(self, error: ReplicaError) -> None:
-        """Fail everything: with `error` what stands in line, as unknown what was handed over."""
+        """Fail queued proposals with `error`, and submitted ones with an unknown outcome."""
         self.outcome_unknown(str(error))
         while self._queue:
             self._fail(self._queue.popleft(), error)

@@ -25,11 +25,11 @@ class Read:
     deadline: float
     """Event loop time."""
     request: int = 0
-    """The first request that was made for it; 0 while it stands in line."""
+    """The first request that was made for it; 0 while it is queued."""
 
 
 class Reads:
-    """All reads of this replica, in one of three places: in line, asked, or confirmed."""
+    """All reads of this replica, in one of three states: queued, requested, or confirmed."""
 
     def __init__(self, numbered_from: int = 0) -> None:
         """Requests have numbers above `numbered_from`."""

@@ -1,4 +1,4 @@
-"""What a replica begins with: what is on its disk or, at a first start, what it is told."""
+"""What a replica begins with: what is on its disk or, at a first start, its settings."""
 
 from podling.controlplane.raft.messages import SnapshotMeta
 from podling.controlplane.raft.quorum import Configuration

@@ -33,8 +33,8 @@ log = logging.getLogger(__name__)
 class Replica:
     """Replicates commands to its peers and applies what is committed to a state machine.
 
-    `fatal` is told of what ends this replica: a disk that fails, a state machine that raises. From
-    then on it writes, sends and applies nothing more, and the process should end.
+    `fatal` is called when the replica cannot continue: a disk that fails, a state machine that
+    raises. From then on it writes, sends and applies nothing more, and the process should end.
 
     Every `timeout` is in seconds; without one it is `ReplicaConfig.request_timeout`.
     """
@@ -88,7 +88,7 @@ class Replica:
 
     @property
     def node(self) -> RawNode | None:
-        """The core while it runs, for those who look on; nobody else may touch it."""
+        """The core while it runs; read-only, for observers."""
         return None if self._running is None else self._running.node
 
     async def start(self) -> None:
@@ -302,7 +302,7 @@ class Replica:
     async def publish(
         self, name: str, client_urls: tuple[str, ...], *, timeout: float | None = None
     ) -> Membership:
-        """Tell the others this member's name and where its clients reach it, if that is news."""
+        """Publish this member's name and client URLs, if they have changed."""
         return await self._changes.publish(name, client_urls, self._deadline(timeout))
 
     def _successor(self) -> int:
@@ -343,7 +343,7 @@ class Replica:
             )
 
     def _leader_changed(self) -> None:
-        """What `DriverCallbacks.leader_changed` tells of: pass it on."""
+        """Forward `DriverCallbacks.leader_changed`."""
         running = self._running
         if running is not None:
             node = running.node
@@ -353,7 +353,7 @@ class Replica:
         leads = running.node.role is Role.LEADER and not running.driver.stopped
         others = self._dependencies.transport.connected_peers()
         if not leads or not has_quorum(running.node.configuration, others):
-            # Nobody can lead without this member.
+            # No member can lead without this member.
             return
         try:
             await self.transfer_leadership(timeout=self._config.stop_timeout)

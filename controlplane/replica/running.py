@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ReplicaDependencies:
-    """The collaborators of a replica."""
+    """The dependencies of a replica."""
 
     state_machine: StateMachine
     disk: Disk
@@ -71,7 +71,7 @@ class Running:
             max_bytes=config.max_inflight_bytes,
             max_command_bytes=config.max_proposal_bytes,
         )
-        # Drawn anew at each start: a leader may still answer what the run before has asked.
+        # Drawn again at each start: a leader may still answer requests of the previous run.
         numbered_from = dependencies.rng.getrandbits(62)
         self.reads = Reads(numbered_from)
         self.changes = PendingChange()
@@ -145,13 +145,13 @@ class Running:
         return known.name if known is not None and known.name else f"member {member:x}"
 
     def fail_after(self, delay: float, error: Exception) -> None:
-        """Fail with `error` after so many seconds, counted from the last time this is said."""
+        """Fail with `error` after this many seconds, counted from the last call."""
         if self._ending is not None:
             self._ending.cancel()
         self._ending = asyncio.get_running_loop().call_later(delay, self.driver.fail, error)
 
     def halt(self) -> None:
-        """Take part no more; whoever waits is told."""
+        """Stop participating, and fail all pending requests."""
         if self._ending is not None:
             self._ending.cancel()
         if self._ticker is not None:
@@ -189,7 +189,7 @@ class Running:
         self._tasks.spawn(self.snapshots.remove_old(), name="remove-old-snapshots")
 
     async def _snapshot(self) -> None:
-        """Save the state, then drop the part of the log that nobody is likely to need."""
+        """Save the state, then drop the part of the log that no follower is likely to need."""
         try:
             point = self.node.snapshot_point()
             if point is None:

@@ -15,13 +15,13 @@ class StateMachine(Protocol):
     def command_version(self) -> int:
         """The newest version of commands that this one understands, from 1 on; never changes.
 
-        Peers are told, so that nothing is proposed that a member would have to stop at.
+        It is announced to peers, so that nothing is proposed that a member would have to stop at.
         """
 
     def apply(self, index: int, term: int, command: bytes) -> object:
         """Carry out the committed `command` of the log entry (`index`, `term`).
 
-        The result goes to whoever proposed it, on the replica where it was proposed. What the
+        The result goes to the proposer, on the replica where it was proposed. What the
         command itself does wrong (an unknown lease, say) is a result too; raising means that this
         replica cannot go on, and ends it.
         """

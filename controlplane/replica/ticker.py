@@ -2,7 +2,7 @@
 
 However late a tick comes, it counts once. After a stall of the loop the messages that came
 meanwhile are handled first: the tick is put off by one interval, once, so that a busy member does
-not take its own silence for that of the leader.
+not mistake its own pause for a failure of the leader.
 """
 
 import asyncio

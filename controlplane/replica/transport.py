@@ -12,7 +12,7 @@ class TransportError(Exception):
 
 
 class QueryFailed(Exception):
-    """A peer could not be asked, or cannot say; the text says why."""
+    """A peer could not be reached, or cannot answer; the text says why."""
 
 
 #: Answers what a peer's state machine asks (`Transport.query`). Raises QueryFailed.
@@ -24,11 +24,11 @@ class Receiver(Protocol):
 
     @property
     def command_version(self) -> int:
-        """What peers are told when a way to them is opened (see `StateMachine`)."""
+        """Announced to peers when a link is opened (see `StateMachine`)."""
 
     @property
     def membership(self) -> Membership:
-        """What a member that is to join is told."""
+        """What a joining member receives."""
 
     def received(self, messages: Sequence[Message]) -> None:
         """Messages from one peer, in the order in which it sent them."""
@@ -45,7 +45,7 @@ class Receiver(Protocol):
     async def snapshot_kept(self, message: InstallSnapshot, size: int) -> int:
         """How much of this file of `size` bytes need not be sent.
 
-        That is what came of a stream that broke. Whoever may still be sending the file is not
+        That is what came of a stream that broke. A peer that may still be sending the file is not
         listened to any more. Raises SnapshotRefused if it will not be taken.
         """
 
@@ -83,16 +83,16 @@ class Transport(Protocol):
     """
 
     query_handler: QueryHandler | None
-    """Answers what peers `query`; to be set by whoever can."""
+    """Answers what peers `query`; set by the transport's owner."""
 
     def set_members(
         self, members: Mapping[int, Member], removed: frozenset[int], version: int
     ) -> None:
         """Reach these members from now on, and no others; before `start`, and whenever they change.
 
-        Who calls and was `removed` is told so. Whoever else calls and is not among the members is
-        refused, unless it knows a newer list (`version`, see `Membership`) in which it may be: a
-        member that was away for long knows nobody of those who came meanwhile.
+        A caller that was `removed` is notified of that. Any other caller that is not among the
+        members is refused, unless it knows a newer list (`version`, see `Membership`) in which it
+        may be: a member that was away for long knows none of those who came meanwhile.
         """
 
     async def start(self, receiver: Receiver) -> None:
@@ -117,7 +117,7 @@ class Transport(Protocol):
         """Peers to and from which the ways are open now."""
 
     def command_versions(self) -> Mapping[int, int]:
-        """What each of the connected peers has told as its `command_version`."""
+        """What each of the connected peers has announced as its `command_version`."""
 
     def wire_versions(self) -> Mapping[int, int]:
         """Which version of messages is spoken with each of the connected peers (`wire`)."""

@@ -35,7 +35,7 @@ class StoreAlarms:
         tasks: TaskSet,
         member_id: Callable[[], int],
     ) -> None:
-        """`tasks` runs comparisons; `member_id` is asked once the replica runs."""
+        """`tasks` runs comparisons; `member_id` is called once the replica runs."""
         self._quota = config.quota
         self._machine = machine
         self._proposer = proposer
@@ -54,7 +54,7 @@ class StoreAlarms:
     async def handle(
         self, request: rq.AlarmRequest, *, user: Identity | None = None
     ) -> rq.AlarmResponse:
-        """List alarms of a type (whoever asks), raise or take back one (administrators)."""
+        """List alarms of a type (any user), raise or disarm one (administrators)."""
         if request.action != rq.AlarmAction.GET:
             return await self._proposer.propose(request, user)  # type: ignore[no-any-return]
         await self._proposer.linearize()
@@ -69,7 +69,7 @@ class StoreAlarms:
             raise errors.NoSpace
 
     async def check_quota(self) -> None:
-        """Raise the alarm if this member has come over its quota, whoever asked for the writes."""
+        """Raise the alarm if this member exceeds its quota, wherever the writes came from."""
         store = self._machine.store
         if store.revision != self._checked_revision:
             self._checked_revision = store.revision

@@ -14,7 +14,7 @@ class Identity(NamedTuple):
 
     user: str
     auth_revision: int
-    """Of the auth store when it was established; older than a change, it is established anew."""
+    """Of the auth store when it was established; older than a change, it is established again."""
 
 
 class PermissionType(IntEnum):
@@ -40,7 +40,7 @@ class AuthDisableRequest(NamedTuple):
 
 
 class AuthenticateRequest(NamedTuple):
-    """The member that is asked has checked the password."""
+    """The member that receives the request has checked the password."""
 
     name: str
     token_hash: bytes

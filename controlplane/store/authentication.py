@@ -1,7 +1,7 @@
-"""Users, roles and logging in, as the faces use them (etcd: server/etcdserver/v3_server.go).
+"""Users, roles and logging in, as the frontends use them (etcd: server/etcdserver/v3_server.go).
 
-Whoever asks is established once, by the member that is asked (`identify`), and goes along with the
-request as an `Identity`; what it may do is checked where the request is carried out. While
+The caller's identity is established once, by the receiving member (`identify`), and goes along with
+the request as an `Identity`; what it may do is checked where the request is carried out. While
 authentication is not enabled there are no identities, and everything is allowed.
 """
 
@@ -63,7 +63,7 @@ class Authentication:
         self._machine.tokens.forget_up_to(index)
 
     def check_authenticated(self, user: Identity | None) -> None:
-        """Somebody must ask, whoever it is. Raises UserEmpty."""
+        """Require an authenticated user. Raises UserEmpty."""
         self._machine.auth.check_authenticated(user)
 
     def check_admin(self, user: Identity | None) -> None:
@@ -137,7 +137,7 @@ class Authentication:
         return rq.AuthStatusResponse(self._machine.store.revision, auth.enabled, auth.revision)
 
     async def user_get(self, name: str, *, user: Identity | None = None) -> rq.UserGetResponse:
-        """Everybody may ask about himself."""
+        """Every user may read their own record."""
         await self._proposer.linearize()
         if user is None or user.user != name:
             self.check_admin(user)
@@ -149,7 +149,7 @@ class Authentication:
         return rq.NamesResponse(self._machine.store.revision, sorted(self._machine.auth.users))
 
     async def role_get(self, name: str, *, user: Identity | None = None) -> rq.RoleGetResponse:
-        """Everybody may ask about the roles he has."""
+        """Every user may read the roles granted to them."""
         await self._proposer.linearize()
         if not self._machine.auth.has_role(user, name):
             self.check_admin(user)

@@ -1,5 +1,5 @@
 """A member that has just started knows the past: what is on its disk, as far as it knows that this
-was committed. So it serves nobody before it has taken part in the cluster (etcd: readyNotify).
+was committed. So it serves no client before it has taken part in the cluster (etcd: readyNotify).
 
 Learners as well as voters catch up with the leader; without a quorum there is none, and they wait.
 """
@@ -14,7 +14,7 @@ log = logging.getLogger(__name__)
 
 FIRST_ATTEMPT = 2.0
 """Seconds after which it is logged what is missing; each attempt takes twice as long as the last,
-since where nobody has time an answer may."""
+since on an overloaded machine an answer may."""
 
 
 class CatchingUp:

@@ -1,6 +1,6 @@
 """How many calls clients made, by method and how each ended; and how much they sent and were sent.
 
-Numbers alone, so that counting costs a call next to nothing; `metrics` tells them.
+Numbers alone, so that counting costs a call next to nothing; `metrics` exports them.
 """
 
 import asyncio
@@ -57,7 +57,7 @@ class ClientCalls:
         self.sent_bytes = 0
 
     def of(self, path: str, *, streams_in: bool, streams_out: bool) -> MethodCalls:
-        """To be asked once, when the method is bound."""
+        """To be called once, when the method is bound."""
         known = self.methods.get(path)
         if known is None:
             known = MethodCalls(path, streams_in=streams_in, streams_out=streams_out)

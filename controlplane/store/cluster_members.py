@@ -19,7 +19,7 @@ _SCHEMES = frozenset({"http", "https"})
 
 _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
     replica_errors.MemberNotFound: errors.MemberNotFound,
-    # etcd does not tell who was removed from who never was.
+    # etcd does not distinguish removed members from unknown ones.
     replica_errors.MemberRemoved: errors.MemberNotFound,
     replica_errors.MemberExists: errors.MemberExists,
     replica_errors.PeerUrlExists: errors.PeerUrlExists,
@@ -110,7 +110,7 @@ class ClusterMembers:
         return await self._changed(change)
 
     async def publish(self, name: str, client_urls: tuple[str, ...]) -> Membership:
-        """Tell the others what this member is called and where clients reach it."""
+        """Publish this member's name and client URLs."""
         change = self._replica.publish(name, client_urls, timeout=self._timeout)
         return await self._changed(change)
 

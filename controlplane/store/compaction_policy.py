@@ -28,11 +28,11 @@ class Policy(Protocol):
     def look(self, now: float, revision: int, *, leading: bool) -> int:
         """The revision up to which to forget now, when the store is at `revision`; 0: none.
 
-        Whoever does not lead forgets nothing, but is prepared to go on as the next leader.
+        A follower compacts nothing, but is prepared to go on as the next leader.
         """
 
     def compacted(self, now: float, revision: int) -> None:
-        """History up to `revision` is forgotten, here or by somebody else before."""
+        """History up to `revision` has been compacted, by this member or earlier by another."""
 
 
 class Periodic:

@@ -1,4 +1,4 @@
-"""What a store is told when it is built. Durations are in seconds, sizes in bytes."""
+"""Configuration of a store. Durations are in seconds, sizes in bytes."""
 
 from dataclasses import dataclass
 
@@ -23,14 +23,14 @@ class StoreConfig:
     max_pending_bytes: int = 4 * 1024**2
     """What waits in memory for one slow watcher; beyond it, it reads from the history later."""
     request_timeout: float = 7.0
-    """How long a read or write may take before the caller is told that it timed out."""
+    """The timeout of a read or write."""
     min_lease_ttl: int = 2
     """Shorter leases are granted this long; above the election timeout, or no client could renew
     in time when the leader changes."""
     housekeeping_interval: float = 0.5
     """How often expired leases and compacted history are looked for (etcd: 500 ms)."""
     progress_interval: float = 600.0
-    """Between two reports to a watch that asked for them and sees no events."""
+    """Between progress notifications to an idle watch that requested them."""
     command_version: int = commands.VERSION
     """The newest version of replicated commands that this member understands. Set lower than the
     program's, it is as a member that has not been upgraded yet."""

@@ -60,7 +60,7 @@ class InvalidSortOption(StoreError):
 
 
 class Compacted(StoreError):
-    """The revision asked for has been forgotten."""
+    """The revision requested has been compacted."""
 
     status = "OUT_OF_RANGE"
     text = "etcdserver: mvcc: required revision has been compacted"
@@ -162,7 +162,7 @@ class UserExists(StoreError):
 
 
 class UserEmpty(StoreError):
-    """No name where one is needed; also whoever asks without saying who, once that matters."""
+    """A required name is empty, or the caller is anonymous while authentication is enabled."""
 
     status = "INVALID_ARGUMENT"
     text = "etcdserver: user name is empty"
@@ -189,7 +189,7 @@ class RoleEmpty(StoreError):
 
 
 class AuthFailed(StoreError):
-    """Wrong password, no such user: which of them is not told."""
+    """Wrong password, no such user: which of them is not revealed."""
 
     status = "INVALID_ARGUMENT"
     text = "etcdserver: authentication failed, invalid user ID or password"
@@ -247,7 +247,7 @@ class VerifyOnly(StoreError):
 
 
 class InvalidAuthManagement(StoreError):
-    """It would leave nobody who can manage users, or it is no range of keys."""
+    """It would leave no user who can manage users, or it is no range of keys."""
 
     status = "INVALID_ARGUMENT"
     text = "etcdserver: invalid auth management"
@@ -262,7 +262,7 @@ class AuthOldRevision(StoreError):
 
 
 class Corrupt(StoreError):
-    """Members were found to differ; nothing more is written until somebody has looked."""
+    """Members were found to differ; nothing more is written until an operator has looked."""
 
     status = "DATA_LOSS"
     text = "etcdserver: corrupt cluster"

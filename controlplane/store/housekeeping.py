@@ -1,4 +1,4 @@
-"""What a member does without being asked, each of it in a task of its own.
+"""A member's background work, each part in a task of its own.
 
 A revocation or an alarm may wait seconds for a quorum; freeing history must not wait with it.
 

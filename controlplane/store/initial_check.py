@@ -1,8 +1,9 @@
 """A member that starts compares its keys with those of the others before it serves clients.
 
 etcd: server/etcdserver/corrupt.go, InitialCheck (--experimental-initial-corrupt-check). A member
-that differs does not start, so that nobody reads from it what is wrong. Whom it cannot ask it does
-not wait for, and what was compacted in between it cannot compare: as in etcd both are only said.
+that differs does not start, so that no client reads corrupt data from it. Peers that it cannot
+reach it does not wait for, and what was compacted in between it cannot compare: as in etcd both are
+only said.
 """
 
 import asyncio
@@ -28,7 +29,7 @@ class InconsistentData(Exception):
 
 
 def query_handler(store: Store) -> QueryHandler:
-    """What a member tells those that start."""
+    """A member's answer to a starting peer."""
 
     async def answer(question: bytes) -> bytes:
         try:
@@ -77,7 +78,7 @@ class InitialCheck:
         )  # fmt: skip
 
     async def stop(self) -> None:
-        """There is nothing to give back."""
+        """There is nothing to release."""
 
     async def _differs(self, own: rq.HashKVResponse, peer: int) -> bool | None:
         """None: they could not be compared, which has been said."""

@@ -43,7 +43,7 @@ class JwtSigner:
         return self._jws.encode(json.dumps(claims).encode(), self._private_key, self._method)
 
     def identity_of(self, token: str) -> Identity | None:
-        """Whose token it is; None if it is nobody's, or its time is not now."""
+        """The token's user; None if it is invalid, expired or not valid yet."""
         try:
             payload = self._jws.decode(token, self._public_key, [self._method])
             claims = json.loads(payload)

@@ -16,11 +16,11 @@ from podling.controlplane.store.proposer import Proposer
 
 MARK = b"\0"
 """Begins a question about a lease. No protobuf message begins so: a member of an older program,
-which is asked for checksums only, refuses it."""
+which serves checksums only, refuses it."""
 _NUMBER = struct.Struct("<q")
-"""The lease that is asked about, and the seconds that it has left."""
+"""The queried lease, and the seconds that it has left."""
 RETRY_INTERVAL = 0.05
-"""Seconds until the leader is asked again, or the next one."""
+"""Seconds until the leader is queried again, or the next one."""
 GONE = -1
 """Seconds left of a lease that does not exist."""
 
@@ -61,7 +61,7 @@ class LeaseTimes:
         return self._own(lease_id)
 
     async def answer(self, question: bytes) -> bytes:
-        """What a peer is told that asks. Raises QueryFailed if this member does not lead."""
+        """Answer a peer's query. Raises QueryFailed if this member does not lead."""
         try:
             (lease_id,) = _NUMBER.unpack(question.removeprefix(MARK))
             await self._proposer.linearize()

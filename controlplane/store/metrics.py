@@ -1,6 +1,6 @@
 """What one member of the store counts, under etcd's names where the meaning is the same.
 
-Numbers that the store keeps anyway are read when they are asked for; only the length of writes to
+Numbers that the store keeps anyway are read when they are scraped; only the length of writes to
 the log is noted as they happen.
 """
 
@@ -44,7 +44,7 @@ class StoreMetrics(Collector):
         self._synced.observe(seconds)
 
     def report(self, store: Store) -> None:
-        """Tell of this store from now on."""
+        """Export this store's metrics from now on."""
         self._store = store
 
     def collect(self) -> Iterable[Metric]:

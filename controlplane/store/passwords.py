@@ -10,7 +10,7 @@ import bcrypt
 from podling.controlplane.store import errors
 
 MAX_WAITING = 100
-"""Passwords in line; beyond, who asks is refused. One takes about 50 ms at the default cost."""
+"""Passwords that may be queued; more are refused. One takes about 50 ms at the default cost."""
 
 MAX_BYTES = 72
 """bcrypt does not look further; a longer password would be weaker than it seems."""
@@ -31,7 +31,7 @@ class Passwords(Protocol):
         """Whether the hash is of `password`. Raises TooManyRequests."""
 
     def close(self) -> None:
-        """Give back what it holds; hashing under way is not waited for."""
+        """Release what it holds; hashing under way is not waited for."""
 
 
 class BcryptPasswords:
@@ -79,5 +79,5 @@ def _fits(password: bytes, password_hash: bytes) -> bool:
     try:
         return len(password) <= MAX_BYTES and bcrypt.checkpw(password, password_hash)
     except ValueError:
-        # Somebody stored what is no hash; nothing fits.
+        # The stored value is not a hash, so no password matches.
         return False

@@ -33,7 +33,7 @@ _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
 
 
 def refusal_of(error: replica_errors.ReplicaError) -> errors.StoreError:
-    """What clients are told of an error of the replica."""
+    """The client-facing error for an error of the replica."""
     return _ERRORS.get(type(error), errors.Timeout)()
 
 

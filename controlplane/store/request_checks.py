@@ -1,6 +1,6 @@
 """What is wrong with a request whatever the store holds (etcd: server/etcdserver/api/v3rpc/key.go).
 
-Checked by the member that is asked, before anything is proposed.
+Checked by the member that receives the request, before anything is proposed.
 """
 
 from collections.abc import Sequence

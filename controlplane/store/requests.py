@@ -4,7 +4,7 @@ The fields mean what etcd's API reference says. A range of keys is [key, range_e
 `range_end` means the one key, and `range_end` b"\\0" every key from `key` on.
 
 A response carries the store's revision. The rest of etcd's response header (cluster, member,
-term) is the same for every response of a member, and added by the face that needs it.
+term) is the same for every response of a member, and added by the frontend that needs it.
 """
 
 from collections.abc import Iterator, Sequence
@@ -167,7 +167,7 @@ class LeaseGrantResponse(NamedTuple):
     revision: int
     id: int
     ttl: int
-    """At least what was asked for."""
+    """At least what was requested."""
 
 
 class LeaseRevokeRequest(NamedTuple):
@@ -281,7 +281,7 @@ class AlarmRequest(NamedTuple):
 class AlarmResponse(NamedTuple):
     revision: int
     alarms: Sequence[Alarm]
-    """Those asked for, or the one raised or taken back."""
+    """Those requested, or the one raised or taken back."""
 
 
 class ClusterVersionRequest(NamedTuple):

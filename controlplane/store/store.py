@@ -1,13 +1,13 @@
 """The store as the rest of the program uses it: decoded request in, response out.
 
-Free of the gRPC library; the gRPC face and the API server in the same process call the same
+Free of the gRPC library; the gRPC frontend and the API server in the same process call the same
 methods. Reads are linearizable unless they ask not to be: the replica confirms that it has applied
 everything that was committed when the read came in (Raft thesis, section 6.4). Writes are proposed
 to the replicas and answered when this one has applied them. A write that ends in Timeout may have
 happened or happen later, and is never repeated here.
 
-Who asks is told as `user` (see `Authentication.identify`), which matters only while authentication
-is enabled; then without one almost everything is refused.
+The caller is passed as `user` (see `Authentication.identify`), which matters only while
+authentication is enabled; then without one almost everything is refused.
 
 Every method raises the StoreErrors that `errors` describes; etcd's texts and semantics throughout.
 """
@@ -90,8 +90,8 @@ class Store:
         signer: Signer | None = None,
     ) -> None:
         """`machine` is the one that `replica` applies to, `transport` its own; `new_id` draws
-        random 64-bit numbers that nobody can guess; `passwords` are hashed by bcrypt if not told
-        otherwise; tokens are simple ones unless there is a `signer`."""
+        random 64-bit numbers that cannot be guessed; `passwords` are hashed by bcrypt if not
+        specified otherwise; tokens are simple ones unless there is a `signer`."""
         self._config = config
         self._replica = replica
         self._machine = machine
@@ -183,7 +183,7 @@ class Store:
     async def compact(
         self, request: rq.CompactionRequest, *, user: Identity | None = None
     ) -> rq.CompactionResponse:
-        """For administrators, since it takes history from everybody (etcd: v3rpc/key.go).
+        """For administrators, since it takes history from all clients (etcd: v3rpc/key.go).
 
         Checked here alone: members that are not upgraded yet let any user pass when they apply it.
         """
@@ -211,7 +211,7 @@ class Store:
             try:
                 following = ranges.execute(store, part)
             except errors.Compacted:
-                # Compacted meanwhile: no reason to refuse who asked for the present.
+                # Compacted meanwhile: no reason to refuse a read of the current revision.
                 if request.revision > 0:
                     raise
                 return ranges.execute(store, request)
@@ -255,7 +255,7 @@ class Store:
     async def lease_time_to_live(
         self, lease_id: int, *, keys: bool = True, user: Identity | None = None
     ) -> rq.LeaseTimeToLiveResponse:
-        """The time left is the leader's, whoever is asked."""
+        """The time left is the leader's, on every member."""
         await self.linearize()
         self._machine.auth.check_authenticated(user)
         remaining = await self.lease_times.remaining(lease_id)
@@ -282,7 +282,7 @@ class Store:
         return rq.LeaseLeasesResponse(self.revision, [lease.id for lease in leases])
 
     def watch_stream(self) -> WatchStream:
-        """A stream for any number of watches; whoever asks must close it."""
+        """A stream for any number of watches; the caller must close it."""
         stream = WatchStream(
             self._machine,
             progress_interval=self._config.progress_interval,

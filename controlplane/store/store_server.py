@@ -1,4 +1,4 @@
-"""The wiring of one member: replica, state machine, store and, if asked for, its gRPC face.
+"""The wiring of one member: replica, state machine, store and, if requested, its gRPC frontend.
 
     server = StoreServer(
         StoreServerConfig(replica=ReplicaConfig(...), listener=None),
@@ -35,7 +35,7 @@ from podling.controlplane.wal.disk import Disk
 
 @dataclass(frozen=True, slots=True)
 class StoreServerConfig:
-    """What one member is told."""
+    """Configuration of one member."""
 
     replica: ReplicaConfig
     store: StoreConfig = field(default_factory=StoreConfig)
@@ -65,16 +65,16 @@ class StoreServer:
         signer: Signer | None = None,
         now: Now = _loop_time,
     ) -> None:
-        """`fatal` is told of what ends this member; the process should end then. `signer` makes the
-        tokens of its users; without it they are etcd's simple ones. `now` is the clock that leases
-        and tokens go by."""
+        """`fatal` is called when the member cannot continue; the process should end then. `signer`
+        makes the tokens of its users; without it they are etcd's simple ones. `now` is the clock
+        that leases and tokens go by."""
         self.machine = self.machine_type(
             now,
             max_pending_bytes=config.store.max_pending_bytes,
             command_version=config.store.command_version,
             token_ttl=config.store.token_ttl,
         )
-        """For those who look on; nobody else changes it."""
+        """Read-only, for observers."""
         self.replica = Replica(
             config.replica, self.machine, disk=disk, transport=transport, rng=rng, fatal=fatal
         )
@@ -114,7 +114,7 @@ class StoreServer:
 
 
 def _query_handler(store: Store) -> QueryHandler:
-    """What a member tells its peers when they ask."""
+    """Answer a peer's query."""
     of_keys, of_leases = initial_check.query_handler(store), store.lease_times.answer
 
     async def answer(question: bytes) -> bytes:

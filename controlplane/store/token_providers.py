@@ -26,7 +26,7 @@ class TokenProvider(Protocol):
         """A token for who was found to be `user` at `auth_revision`. Raises StoreError."""
 
     async def identity_of(self, token: str) -> Identity | None:
-        """Whose token it is; None if it is nobody's. Raises what `Proposer.linearize` does."""
+        """The token's user; None if it is invalid. Raises what `Proposer.linearize` does."""
 
 
 class Signer(Protocol):
@@ -45,7 +45,7 @@ class SimpleTokens:
     def __init__(
         self, machine: StoreStateMachine, proposer: Proposer, new_id: Callable[[], int]
     ) -> None:
-        """`new_id` draws random 64-bit numbers that nobody can guess."""
+        """`new_id` draws random 64-bit numbers that cannot be guessed."""
         self._machine = machine
         self._proposer = proposer
         self._new_id = new_id

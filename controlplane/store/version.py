@@ -1,4 +1,4 @@
-"""What clients are told: the etcd release whose API and promises this store has.
+"""Reported to clients: the etcd release whose API and promises this store has.
 
 kube-apiserver relies on progress requests from 3.5.13 on.
 """

@@ -57,12 +57,12 @@ class WatchStream:
         self._now = asyncio.get_running_loop().time
         self._watches: dict[int, _Watch] = {}
         self._notified: dict[_Watch, None] = {}
-        """Those that are told of progress now and then."""
+        """Watches that get periodic progress notifications."""
         self._next_id = 0
         self._outbox: deque[WatchResponse] = deque()
         """Responses to be handed out before any more events."""
         self._ready: dict[int, None] = {}
-        """Watches that may have something, in the order in which they will be asked."""
+        """Watches that may have something, in the order in which they will be polled."""
         self._waiting: asyncio.Future[None] | None = None
         """Who waits in `next`; a bare future, because thousands of streams wake at every event."""
         self._room = asyncio.Event()
@@ -87,7 +87,7 @@ class WatchStream:
         return self._answer(WatchResponse(self.revision, watch.id, created=True))
 
     def refuse(self, error: errors.StoreError) -> WatchResponse:
-        """Answer that a watch was not begun because of who asked; in etcd's form."""
+        """Respond, as etcd does, that the caller may not create this watch."""
         code = error.status.title().replace("_", "")
         return self._canceled_at_once(f"rpc error: code = {code} desc = {error}")
 
@@ -103,7 +103,7 @@ class WatchStream:
         """Have `next` say how far all watches are, once none of them has anything pending.
 
         As in etcd there is no answer without a watch, nor while one waits for a revision to come:
-        a client would go on from an older one than it asked for.
+        a client would go on from an older one than it requested.
         """
         self._progress_wanted = True
         self._wake()
@@ -137,7 +137,7 @@ class WatchStream:
             await self._room.wait()
 
     def close(self, error: errors.StoreError | None = None) -> None:
-        """End every watch; whoever waits in `next` gets `error`. Idempotent."""
+        """End every watch; a caller waiting in `next` gets `error`. Idempotent."""
         if self._end is not None:
             return
         self._end = error or errors.Stopped()

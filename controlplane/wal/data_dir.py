@@ -146,7 +146,7 @@ class DataDir:
             raise DataDirectoryError(
                 f"data directory {self.path} is incomplete: the newest readable snapshot ends with "
                 f"entry {snapshot.index}, {missing}{unread}. Restore what is missing from a copy; "
-                "if there is none, remove the member from the cluster and add it anew"
+                "if there is none, remove the member from the cluster and add it again"
             )
 
     def _newest_snapshot(
@@ -206,7 +206,7 @@ def needs_log(snapshot: SnapshotMeta) -> bool:
     """Whether a directory whose newest snapshot this is cannot be without a log.
 
     Without it a member has forgotten what it voted, and which entries it acknowledged. One that is
-    alone has promised nobody anything, and goes on as far as its snapshot does.
+    alone has made no promises to peers, and goes on as far as its snapshot does.
     """
     return snapshot.index > RESTORED_INDEX and len(snapshot.configuration.members) > 1
 

@@ -15,9 +15,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol
 
-#: Told how a job ended: None, or what it raised.
+#: Called when a job ends, with None or its exception.
 OnDone = Callable[[BaseException | None], None]
-#: Told how many seconds a write took that returned when it was durable, in the thread that wrote.
+#: Called in the writing thread with the seconds that a durable write took.
 OnSynced = Callable[[float], None]
 
 
@@ -176,14 +176,14 @@ class ThreadWorker:
             job, done = work
             try:
                 job()
-            except BaseException as error:  # noqa: BLE001 - reported to whoever gave the job
+            except BaseException as error:  # noqa: BLE001 - reported to the job's submitter
                 done(error)
             else:
                 done(None)
 
 
 class OsDisk:
-    """The real disk; `on_synced` is told of each durable write, which are those of the log."""
+    """The real disk; `on_synced` is called after each durable write, which are those of the log."""
 
     def __init__(self, on_synced: OnSynced | None = None) -> None:
         self._on_synced = on_synced

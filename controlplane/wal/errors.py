@@ -1,4 +1,4 @@
-"""What can be wrong with a data directory. The texts are for whoever runs the process."""
+"""What can be wrong with a data directory. The texts are for the operator."""
 
 
 class DataDirectoryError(Exception):

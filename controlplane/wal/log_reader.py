@@ -135,7 +135,7 @@ def void(contents: LogContents, snapshot: SnapshotMeta) -> None:
 
 
 def enter_term(contents: LogContents, snapshot: SnapshotMeta) -> None:
-    """Be in the term of `snapshot` at least: it had a leader, for whom nobody votes again."""
+    """Be in the term of `snapshot` at least: it had a leader, for whom no member votes again."""
     state = contents.hard_state
     if state.term < snapshot.term:
         contents.hard_state = HardState(snapshot.term, commit=max(state.commit, snapshot.index))

@@ -1,4 +1,4 @@
-"""Records: how anything is framed on disk, and how bad ends are told apart. Pure.
+"""Records: how anything is framed on disk, and how torn and corrupt tails are distinguished. Pure.
 
     offset  size
          0     2  magic
@@ -23,7 +23,7 @@ record has none. A record that is wrong in another way, or has an intact one aft
 once and has been damaged since. How far a record goes is taken from its header only if that is
 intact.
 
-A file that ends where a record ends is taken as it is: nothing tells that there was more. Where
+A file that ends where a record ends is taken as it is: nothing shows that there was more. Where
 that can be known, it is from elsewhere: the next segment continues a checksum that is not there.
 """
 
@@ -55,7 +55,7 @@ _SIZES = {1: _HEADER_1.size, 2: HEADER_SIZE}
 """Of the header, by version."""
 _SECTOR = 512
 _RUN = _SECTOR - HEADER_SIZE
-"""So many equal bytes of payload can fill a sector, beside the end of the header."""
+"""This many equal bytes of payload can fill a sector, beside the end of the header."""
 _LOOKED_AT = 1 << 30
 """Bytes checked at most in search of an intact record: hostile ones overlap without end."""
 

@@ -44,7 +44,7 @@ class MemoryDisk:
         self.capacity = capacity
         """Bytes that all files may have together; None for any. More gets ENOSPC."""
         self.failing_syncs = 0
-        """So many of the next syncs fail with EIO."""
+        """This many of the next syncs fail with EIO."""
         self.ignores_syncs = False
         """Whether it says that it synced, and does not: a injected bug."""
         self.hides_damage = False
@@ -80,8 +80,8 @@ class MemoryDisk:
         self._end_life()
 
     def cut_after(self, steps: int | None) -> None:
-        """After so many more steps every call raises PowerLost, until `crash` or `kill`. None: not
-        after all."""
+        """After this many more steps every call raises PowerLost, until `crash` or `kill`. None:
+        not after all."""
         self._cut_at = None if steps is None else self.steps + steps
 
     @property
@@ -118,7 +118,7 @@ class MemoryDisk:
             content.mend()
 
     def _end_life(self) -> None:
-        """Whoever holds files, locks and workers is dead; a job under way gets somewhere."""
+        """The process with the files, locks and workers is dead; a job under way gets somewhere."""
         for worker in self._workers:
             job = worker.die()
             if job is not None and self.rng.random() < 0.7:
@@ -353,7 +353,7 @@ class LoopWorker:
             job()
         except PowerLost:
             return
-        except BaseException as raised:  # noqa: BLE001 - reported to whoever gave the job
+        except BaseException as raised:  # noqa: BLE001 - reported to the job's submitter
             error = raised
         finally:
             # What the job submits stands behind it, and a crash in it finds it under way no more.
@@ -370,7 +370,7 @@ def _run_until_dead(job: Callable[[], None]) -> None:
     """Run what a process had under way, as far as it gets."""
     try:
         job()
-    except (PowerLost, Exception):  # noqa: BLE001 - whatever it is, nobody is there to be told
+    except (PowerLost, Exception):  # noqa: BLE001 - the submitter is dead
         return
 
 

@@ -7,12 +7,12 @@
 
 Whatever is not known to have ended is of unknown outcome: it may take effect at any time after its
 invocation, even long after the client gave up, or never. So a client that is cancelled or killed
-in the middle of an operation leaves an honest history. Only who knows that nothing happened, and
-never will, may say FAILED.
+in the middle of an operation leaves a valid history. Only a caller that knows that nothing
+happened, and never will, may say FAILED.
 
 All times of one history come from one clock. In a simulation that is virtual time, where many
 things happen at the same instant: the recorder keeps them apart, in the order in which they were
-told.
+given.
 """
 
 import math
@@ -67,7 +67,7 @@ class Recorder:
     """Collects the operations of any number of clients of one clock."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
-        """`clock` tells seconds, from any origin, and never goes back."""
+        """`clock` returns seconds, from any origin, and never goes back."""
         self._clock = clock
         self._now = -math.inf
         self._operations: list[Operation] = []
@@ -113,7 +113,7 @@ class Recorder:
 
 
 class RecordingClient:
-    """Does what it is told, and records it.
+    """Executes requests and records them.
 
     A client does one operation at a time or many; the checkers go by the times alone.
     """
@@ -125,8 +125,8 @@ class RecordingClient:
         execute: Callable[[Any], Awaitable[Any]],
         classify: Callable[[Exception], Outcome | None],
     ) -> None:
-        """`classify` tells FAILED or UNKNOWN of an error of `execute`, None if it is no answer of
-        the system at all, but a mistake in the test: such an error is raised."""
+        """`classify` returns FAILED or UNKNOWN for an error of `execute`, None if it is no answer
+        of the system at all, but a mistake in the test: such an error is raised."""
         self.name = name
         self._recorder = recorder
         self._execute = execute

@@ -8,7 +8,7 @@ into different partitions cannot influence each other and are searched on their 
 Kroening, 2015).
 
 The search is exponential in the worst case, above all in the number of unknown outcomes; for
-histories whose responses tell the store's revision, `revision_order` needs no search.
+histories whose responses carry the store's revision, `revision_order` needs no search.
 """
 
 import math
@@ -23,7 +23,7 @@ ATTEMPT_STATES = 10_000
 EXPLANATION_STATES = 50_000
 """Bound on the work for all of them: about a second."""
 ORDER_SHOWN = 5
-"""How much of the end of the longest order is told."""
+"""How much of the end of the longest order is shown."""
 OPERATIONS_SHOWN = 30
 """Lines of a verdict at most."""
 

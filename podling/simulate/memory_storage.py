@@ -228,7 +228,7 @@ class MemoryWatch:
         self._changed = asyncio.Event()
 
     def offer(self, event: Event) -> None:
-        """Queue `event` if this watch asked for it."""
+        """Queue `event` if it matches this watch."""
         kv = event.kv
         if kv.mod_revision <= self._after or not self._start <= kv.key < self._end:
             return

@@ -122,7 +122,7 @@ class MemoryNetwork:
         )
 
     def changed(self, before: Mapping[int, frozenset[int]]) -> None:
-        """The members that somebody knows are others now; `before`: who was connected to whom."""
+        """A transport's member list has changed; `before`: who was connected to whom."""
         for member, peers in before.items():
             transport = self._members[member]
             for peer in sorted(peers - self.peers_of(member)):
@@ -135,7 +135,7 @@ class MemoryNetwork:
         return {member: self.peers_of(member) for member in self._members}
 
     def tell_removed(self) -> None:
-        """Whoever would call a member that knows it to be removed is told so."""
+        """Notify each removed member that can reach a peer that knows of its removal."""
         for sender, receiver in itertools.permutations(list(self._members.values()), 2):
             if not self.is_open(sender.member_id, receiver.member_id):
                 continue
@@ -147,7 +147,7 @@ class MemoryNetwork:
         return self._members[member_id].version if member_id in self._members else 0
 
     def command_version(self, member_id: int) -> int:
-        """What a member that has joined tells its peers."""
+        """What a member that has joined announces to its peers."""
         return self._members[member_id].command_version
 
     def join(self, transport: "MemoryTransport") -> None:
@@ -159,7 +159,7 @@ class MemoryNetwork:
         self.tell_removed()
 
     def leave(self, transport: "MemoryTransport", *, unnoticed: bool = False) -> None:
-        """The member is gone; `unnoticed` if nothing is left that could tell its peers."""
+        """The member is gone; `unnoticed` if nothing is left that could notify its peers."""
         me = transport.member_id
         if self._members.get(me) is not transport:
             return
@@ -255,7 +255,7 @@ class MemoryTransport:
         self._receiver: Receiver | None = None
         self._tasks = TaskSet(f"memory-transport-{member_id:x}")
         self._known: Mapping[int, Member] | None = None
-        """None, before it is told: everybody."""
+        """None until it is set: all members."""
         self._removed: frozenset[int] = frozenset()
         self._version = 0
 

@@ -1,6 +1,6 @@
 """Linearizability of a store that counts its writes, without a search.
 
-etcd tells in each response the revision of the store, and each write makes the next one. So the
+etcd reports in each response the revision of the store, and each write makes the next one. So the
 order of all operations is in the history itself, and three things remain to be seen:
 
 * it agrees with real time: no operation is at an older revision than one that had returned before
@@ -8,12 +8,12 @@ order of all operations is in the history itself, and three things remain to be 
 * in this order, each response is that of the `store_model`: transactions, ranges and deletions
   over many keys included;
 * each revision was made by exactly one write: one that was acknowledged, or one of unknown outcome
-  that fits what was seen of this revision in reads and watches. A revision that nobody can have
-  made is a write that happened twice, or that was refused and happened all the same.
+  that fits what was seen of this revision in reads and watches. A revision that no operation can
+  have made is a write that happened twice, or that was refused and happened all the same.
 
-That takes near-linear time for any number of operations, as long as what was seen tells writes of
-unknown outcome apart: let every put have a value of its own. Where it does not, all that fit are
-tried.
+That takes near-linear time for any number of operations, as long as what was seen distinguishes
+writes of unknown outcome apart: let every put have a value of its own. Where it does not, all that
+fit are tried.
 
 The history must hold every operation that can write, the revocation of expired leases included
 (`Recorder.may_happen`).
@@ -52,7 +52,7 @@ def check_revisions(
     """Judge a history of requests in etcd's terms. Other requests than those on keys and the
     revocation of leases are left out.
 
-    `events` is what watches were told, in any order. `timeline` is the store before the history
+    `events` is what watches were sent, in any order. `timeline` is the store before the history
     began; afterwards it is the store at the end.
     """
     return RevisionOrder(timeline).judge(history, events)
@@ -86,7 +86,7 @@ class RevisionOrder:
 
 
 def _made_its_revision(response: Any) -> bool:
-    """Whether the operation wrote, as far as the response tells."""
+    """Whether the operation wrote, as far as the response shows."""
     if isinstance(response, TxnResponse):
         return any(_made_its_revision(each) for each in response.responses)
     if isinstance(response, DeleteRangeResponse):
@@ -245,7 +245,7 @@ class _Replay:
         return Verdict(False, reason, tuple(early[:1]))
 
     def _note(self, revision: int, problem: Verdict) -> None:
-        """Of all attempts, the one that came farthest is told."""
+        """Of all attempts, the one that came farthest is reported."""
         if revision > self._deepest:
             self._deepest, self._verdict = revision, problem
 
@@ -259,7 +259,7 @@ class _Replay:
         if writes:
             yield writes[0]
             return
-        # A response to the revocation of a lease does not tell whether there were any keys.
+        # A response to the revocation of a lease does not show whether there were any keys.
         for operation in self._others.get(revision, ()):
             if isinstance(operation.response, LeaseRevokeResponse):
                 yield operation
@@ -318,7 +318,7 @@ class _Replay:
         return None
 
     def _mismatch(self, where: str, operation: Operation, expected: Any) -> Verdict:
-        """Tell what would have been answered, and who wrote what is missing in the answer."""
+        """Describe what would have been answered, and who wrote what is missing in the answer."""
         observed = set(_records(operation.request, operation.response))
         missing = [kv for kv in _records(operation.request, expected) if kv not in observed]
         newest = max((kv.mod_revision for kv in missing), default=0)

@@ -35,7 +35,7 @@ class SnapshotStream:
         return self._offset.result()
 
     def put(self, piece: bytes) -> None:
-        """Raises SnapshotRefused if it is known to be in vain."""
+        """Raises SnapshotRefused if the transfer is known to fail."""
         self._check()
         self._loop.call_soon(self._pieces.put_nowait, piece)
 
@@ -67,7 +67,7 @@ class SnapshotStream:
         except SnapshotRefused as error:
             self._settle(str(error))
         except Exception as error:
-            # As of a call: the caller is told, and here it is said in the log.
+            # As with an RPC: the caller gets an error, and the receiver logs it.
             self._settle(repr(error))
             raise
         else:

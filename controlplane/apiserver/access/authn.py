@@ -37,7 +37,7 @@ class User:
 
     @property
     def node_name(self) -> str:
-        """The node that this user is the agent of; "" for everybody else."""
+        """The node that this user is the agent of; "" for any other user."""
         if NODES in self.groups and self.name.startswith(NODE_PREFIX):
             return self.name.removeprefix(NODE_PREFIX)
         return ""

@@ -1,7 +1,7 @@
 """`podling.cluster.v1.Objects`: the objects of the cluster over gRPC.
 
-What changes something goes through the REST function, so that the two faces cannot differ; lists
-and watches take their bytes from the same cache.
+What changes something goes through the REST function, so that the two frontends cannot differ;
+lists and watches take their bytes from the same cache.
 """
 
 from collections.abc import AsyncIterator, Callable, Hashable

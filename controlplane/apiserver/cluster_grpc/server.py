@@ -1,4 +1,4 @@
-"""The gRPC face: `podling.cluster.v1`, with the standard health and reflection services."""
+"""The gRPC frontend: `podling.cluster.v1`, with the standard health and reflection services."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

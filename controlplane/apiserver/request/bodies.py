@@ -18,7 +18,7 @@ _BYTES_OF_A_VALUE = {negotiation.YAML: 4, negotiation.PROTOBUF: 16}
 
 
 class Decoded(NamedTuple):
-    """A body, and what a parser would have passed over in silence."""
+    """A body, and what a parser would have silently ignored."""
 
     obj: Object
     duplicates: Sequence[str]

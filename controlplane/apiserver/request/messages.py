@@ -1,7 +1,7 @@
 """A request to the API server and its answer, without HTTP.
 
-The whole REST face is one function over these two; an HTTP server and an in-process transport are
-thin adapters around it.
+The whole REST frontend is one function over these two; an HTTP server and an in-process transport
+are thin adapters around it.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping

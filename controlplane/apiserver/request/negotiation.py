@@ -45,7 +45,7 @@ _SHAPE_VERSIONS = {
 }
 
 _WITHOUT_PROTOBUF = (Shape.TABLE, Shape.DISCOVERY)
-"""Tables have no messages upstream, and everybody reads this form of discovery as JSON."""
+"""Tables have no messages upstream, and every client reads this form of discovery as JSON."""
 
 ONLY_PLAIN = frozenset({Shape.PLAIN})
 OBJECT_SHAPES = frozenset({Shape.PLAIN, Shape.TABLE, Shape.PARTIAL, Shape.PARTIAL_LIST})

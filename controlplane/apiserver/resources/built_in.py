@@ -92,7 +92,7 @@ def unstored(handled: Collection[Kind]) -> list[Resource]:
 
 
 def _after(to_stored: Convert, printer: Printer) -> Printer:
-    """Rows are made of what is stored, in whichever version they are asked for."""
+    """Rows are made of what is stored, in whichever version they are requested."""
 
     def cells(obj: Object, now: float) -> list[Any]:
         return printer.cells(to_stored(copy.deepcopy(obj)), now)

@@ -1,4 +1,4 @@
-"""The kinds of metrics.k8s.io: what nodes and pods use, measured when somebody asks.
+"""The kinds of metrics.k8s.io: what nodes and pods use, measured on request.
 
 Source: k8s.io/metrics `pkg/apis/metrics/v1beta1`; metrics-server for the columns.
 """
@@ -62,7 +62,7 @@ _PRINTER = Printer(
 
 
 class MetricsStructure:
-    """Implements `Structure`, of objects that nobody sends."""
+    """Implements `Structure`, for read-only objects."""
 
     def __init__(self, kind: Kind) -> None:
         self._kind = kind

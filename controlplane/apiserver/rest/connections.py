@@ -6,7 +6,7 @@ that was closed by its turn costs nothing more: a client that gets no answer for
 disconnects, and an overloaded server would else work for disconnected clients only.
 
 Peers that have not sent a request yet are bounded in number. Of more, the oldest is given up: it
-has had the most time, and whoever comes next is served whatever others hold.
+has had the most time, and the next client is served whatever others hold.
 """
 
 import asyncio
@@ -106,7 +106,7 @@ class Acceptor:
             oldest.cancel()
 
     async def _connect(self, connection: socket.socket) -> None:
-        """From the handshake to the first request; whoever does not send one is cut off."""
+        """From the handshake to the first request; a client that does not send one is cut off."""
         self.begun += 1
         loop = asyncio.get_running_loop()
         limit = self._timeouts.first_request

@@ -1,9 +1,9 @@
 """Limits the requests in flight; the rest get a 429 and are to retry.
 
-A request counts from before its body is read, so whoever may send one can have many in flight for
-as long as a time-out allows. Each user has a limit, and all together have twice as much: nobody
-takes everybody's place. The cluster's own components count for themselves only, so that Leases are
-renewed however many users there are.
+A request counts from before its body is read, so a client that may send one can have many in flight
+for as long as a time-out allows. Each user has a limit, and all together have twice as much: no
+user can lock out the others. The cluster's own components count for themselves only, so that Leases
+are renewed however many users there are.
 
 Upstream's priority and fairness does the same with queues; its levels `exempt`, `system` and
 `leader-election` are the components here.

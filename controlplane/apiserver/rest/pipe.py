@@ -1,4 +1,4 @@
-"""A sink with a reader at its other end, for faces that have no socket of their own."""
+"""A sink with a reader at its other end, for frontends that have no socket of their own."""
 
 import asyncio
 from collections import deque

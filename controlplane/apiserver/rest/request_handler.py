@@ -117,7 +117,7 @@ class RequestHandler:
     async def authorize(self, request: ApiRequest, route: Route) -> ApiRequest:
         """The request, as the user whom its caller impersonates.
 
-        Raises errors.Forbidden. For faces that answer without `handle`.
+        Raises errors.Forbidden. For frontends that answer without `handle`.
         """
         if request.impersonated is not None:
             attributes = routes.attributes(request.user, route)

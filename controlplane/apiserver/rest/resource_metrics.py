@@ -1,6 +1,6 @@
 """Answers requests for metrics.k8s.io, by which `kubectl top` and autoscalers learn what is used.
 
-Node agents are asked for it each time; nothing is kept here. What a node does not tell is left out,
+Node agents are queried each time; nothing is kept here. What a node does not report is left out,
 as is a pod that has just been started.
 """
 
@@ -67,14 +67,14 @@ class ResourceMetrics:
         return [entry.decode() for entry in page.entries], page.revision
 
     async def _ask(self, nodes: list[Object]) -> dict[str, Object]:
-        """By the name of the node, what it tells."""
+        """Each node's report, by node name."""
         async with TaskSet("resource-metrics") as tasks:
             asked = [tasks.spawn(self._summary(node), name="ask") for node in nodes]
             answers = dict(zip(map(meta.name, nodes), [await task for task in asked], strict=True))
         return {name: answer for name, answer in answers.items() if answer}
 
     async def _summary(self, node: Object) -> Object:
-        """Empty if the node cannot be asked."""
+        """Empty if the node cannot be reached."""
         try:
             async with (
                 asyncio.timeout(SECONDS),

@@ -135,7 +135,7 @@ class EndpointReconciler:
         self._told_later = told_later
         self._backoff = backoff
         self._silence = Silence(timings.renewal, SILENT_LEASES * timings.length)
-        self._tasks = TaskSet("announcer", on_death)
+        self._tasks = TaskSet("endpoint-reconciler", on_death)
 
     async def start(self) -> None:
         self._tasks.spawn(self._run(), name="announce")

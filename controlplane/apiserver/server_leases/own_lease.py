@@ -1,7 +1,7 @@
 """The key of this API server, which lives as long as the server renews it.
 
 A new lease is granted each time, as kube-apiserver does: so a store will do that keeps no lease
-alive on request, and each key shows by its revision that its server goes on (`silence`).
+alive on request, and each key shows by its revision that its server goes on (`stale_leases`).
 """
 
 from dataclasses import dataclass

@@ -6,8 +6,8 @@ addresses. Worked example: 10.0.0.1:6443, 10.0.0.2:6443 and 10.0.0.2:6444 live.
     kubernetes              10.0.0.1, 10.0.0.2    port 6443
     kubernetes-ipv4-6444    10.0.0.2              port 6444
 
-The one that is called as the Service keeps its port while anybody has it. Every other slice of the
-Service is removed. Where all servers have one port, which is the only case that kube-apiserver
+The one that is called as the Service keeps its port while any server has it. Every other slice of
+the Service is removed. Where all servers have one port, which is the only case that kube-apiserver
 knows, its slice is the same to the letter, so that neither corrects the other.
 """
 

@@ -287,7 +287,7 @@ class WatchCache:
         turn_ends = loop.time() + SLICE
         taken = self.revision
         for event in batch.events:
-            # A revision is taken in whole before anybody else may look.
+            # A revision is applied completely before any reader sees it.
             if event.kv.mod_revision > taken:
                 self._advance(taken)
                 if loop.time() > turn_ends:

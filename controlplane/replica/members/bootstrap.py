@@ -1,4 +1,4 @@
-"""Ids of a cluster that starts, as etcd derives them, so that all who are told the same agree.
+"""Ids of a cluster that starts, as etcd derives them, so that members with the same flags agree.
 
 Source: etcd, server/etcdserver/api/membership (computeMemberId, genID).
 """

@@ -22,7 +22,7 @@ from podling.controlplane.replica.errors import (
 
 FORMAT = 1
 MAX_LEARNERS = 1
-"""As many as etcd allows unless told otherwise: each costs its leader a stream of the whole log."""
+"""As many as etcd allows by default: each costs its leader a stream of the whole log."""
 
 
 class UnknownMembership(ValueError):
@@ -34,11 +34,11 @@ class Member:
     """One member of the cluster."""
 
     name: str
-    """Such as `replica-1`; empty until the member has started and told it."""
+    """Such as `replica-1`; empty until the member has started and published it."""
     peer_urls: tuple[str, ...]
     """Where the others reach it: `http://host:port`, or `https://host:port`."""
     client_urls: tuple[str, ...] = ()
-    """Where clients reach it, as it has told; nothing here uses them."""
+    """Where clients reach it, as it published them; nothing here uses them."""
     learner: bool = False
     """Gets the log and has no vote (Raft thesis, section 4.2.1)."""
 
@@ -121,10 +121,10 @@ class Membership:
     def with_published(
         self, member_id: int, name: str, client_urls: tuple[str, ...]
     ) -> "Membership":
-        """What a member tells of itself; the same value if that is nothing new."""
+        """Set a member's published attributes; the same value if they are unchanged."""
         member = self.member(member_id)
-        told = replace(member, name=name, client_urls=client_urls)
-        return self if told == member else self._with({**self.members, member_id: told})
+        updated = replace(member, name=name, client_urls=client_urls)
+        return self if updated == member else self._with({**self.members, member_id: updated})
 
     def member(self, member_id: int) -> Member:
         """Raises MemberRemoved or MemberNotFound."""
@@ -146,7 +146,7 @@ class Membership:
 
 
 def configuration_of(membership: Membership) -> Configuration:
-    """What Raft is told of these members."""
+    """These members as a Raft configuration."""
     return Configuration(
         membership.voters, learners=membership.learners, context=encode(membership)
     )

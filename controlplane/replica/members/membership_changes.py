@@ -25,7 +25,7 @@ Edit = Callable[[Membership], Membership]
 
 
 class MembershipChanges:
-    """Makes one change at a time, from whichever member it is asked for.
+    """Makes one change at a time, whichever member receives the request.
 
     Deadlines are by the event loop's clock.
     """

@@ -30,13 +30,13 @@ class Change:
     )
     """None: committed. Otherwise nothing was changed."""
     term: int = 0
-    """In which it was handed over; 0 while it stands in line."""
+    """The term in which it was submitted; 0 while it is queued."""
     request: int = 0
     """Under which it was passed on to the leader; 0 if this replica leads."""
 
 
 class PendingChange:
-    """At most one change at a time; whoever asks waits for the one before."""
+    """At most one change at a time; each caller waits for the one before."""
 
     def __init__(self) -> None:
         self._change: Change | None = None
@@ -94,7 +94,7 @@ class PendingChange:
             self._settle(change, ProposalTimeout("a snapshot has replaced the log"))
 
     def report_removed(self, member_id: int) -> None:
-        """The others say that this member, `member_id`, was removed: perhaps it asked for that."""
+        """The others say that this member, `member_id`, was removed: perhaps at its own request."""
         change = self._change
         if change is not None and change.term and member_id not in change.proposed.members:
             self._settle(change, None)
@@ -110,7 +110,7 @@ class PendingChange:
             self._give_up(self._change, error)
 
     def forget(self, change: Change) -> None:
-        """Nobody waits for it any more."""
+        """The caller has stopped waiting for it."""
         if self._change is change:
             self._change = None
 

@@ -1,7 +1,7 @@
 """Which changes of membership could cost the quorum: etcd's strict reconfiguration check. Pure.
 
 They look at who was ever started (a member that was added and never seen cannot vote) and at who is
-connected to the member that is asked. Source: etcd, server/etcdserver (mayAddMember,
+connected to the member that receives the request. Source: etcd, server/etcdserver (mayAddMember,
 mayRemoveMember, mayPromoteMember) and membership/cluster.go (IsReadyToAddVotingMember, ...). etcd
 wants members connected for five seconds; here it is enough that they are.
 """

@@ -1,8 +1,8 @@
 """Who the members are, as one replica knows it: what is applied, and what is in force already.
 
 A change of membership is in force from when it is in the log (Raft paper, section 6), before it is
-committed; until then it may be taken back. So whoever is in either list is reached and listened to,
-and nobody is told that it was removed before that is certain.
+committed; until then it may be taken back. So a member that is in either list is reached and
+listened to, and no member is notified that it was removed before that is certain.
 """
 
 from collections.abc import Callable, Mapping
@@ -10,12 +10,12 @@ from collections.abc import Callable, Mapping
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.replica.members.membership import Member, Membership, membership_of
 
-#: Told the members whenever a change of them was applied.
+#: Called with the members whenever a change of them was applied.
 OnMembership = Callable[[Membership], None]
 
 
 class Roster:
-    """Keeps the newest membership, tells those who want to know."""
+    """Keeps the newest membership and notifies subscribers."""
 
     def __init__(self, member_id: int, first: Mapping[int, Member]) -> None:
         self._member_id = member_id
@@ -75,7 +75,7 @@ class Roster:
             if number in self._reached:
                 members[number] = self._reached[number]
         if self._member_id not in members and not self.removed:
-            # It is joining, and learns who the members are from those that it was told of.
+            # It is joining, and learns who the members are from its configured peers.
             members = dict(self._first.members) | members
         self._reached = members
         return members

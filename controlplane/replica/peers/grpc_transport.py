@@ -43,7 +43,7 @@ log = logging.getLogger(__name__)
 STOP_GRACE = 0.2
 """Seconds that peers have to see the end of their streams."""
 REACH_TIMEOUT = 5.0
-"""Seconds in which whoever is there at all begins to answer a question."""
+"""Seconds within which a live peer begins to answer a query."""
 
 MAX_NEWCOMERS = 16
 """Callers that are in no list known here, and are answered all the same."""
@@ -94,7 +94,7 @@ class GrpcTransport:
         )
         self.receiver: Receiver | None = None
         self.query_handler: QueryHandler | None = None
-        """Answers what peers ask; whoever knows sets it."""
+        """Answers the queries of peers; set by the transport's owner."""
         self._tasks = TaskSet(f"{self._me.name}/peers")
         self._links: dict[int, _Link] = {}
         self._incoming: dict[int, list[Incoming]] = {}
@@ -196,7 +196,7 @@ class GrpcTransport:
         self._server = server
 
     def _update_links(self) -> None:
-        """Keep a way open to everybody who is to be reached, and to nobody else."""
+        """Keep a link open to exactly the peers that must be reached."""
         wanted = {peer: member for peer, (_, member) in self._newcomers.items()}
         wanted |= self.caller_check.members
         wanted.pop(self._config.member_id, None)

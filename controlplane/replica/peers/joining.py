@@ -29,7 +29,7 @@ log = logging.getLogger(__name__)
 CALL_TIMEOUT = 2.0
 """Seconds that one member may take to answer."""
 RETRY = 0.2
-"""Seconds until all are asked again: whoever answered may not know yet that this one was added."""
+"""Seconds between rounds of queries: a peer may not know yet that this member was added."""
 
 
 class Found(NamedTuple):
@@ -51,7 +51,7 @@ async def find_cluster(
     """Ask those at `peer_urls` for the cluster in which a member has `own_peer_urls`.
 
     Peers are known by their hosts, if `tls` is given (`PeerTls.by_host`). Raises CannotJoin when
-    nobody who has answered within `timeout` seconds knows of that member.
+    no peer that has answered within `timeout` seconds knows of that member.
     """
     others = Member("", tuple(url for url in peer_urls if url not in set(own_peer_urls)))
     loop = asyncio.get_running_loop()

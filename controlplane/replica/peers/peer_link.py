@@ -44,7 +44,7 @@ MAX_WARNINGS = 5
 
 @dataclass(frozen=True, slots=True)
 class LinkEvents:
-    """Whom to tell; each gets the peer's id."""
+    """Callbacks of a link; each gets the peer's id."""
 
     opened: Callable[[int], None]
     lost: Callable[[int], None]
@@ -137,7 +137,7 @@ class PeerLink:
                 call = PeerStub(channel).Ask(
                     pb.Question(data=request), metadata=metadata, timeout=timeout
                 )
-                # Whoever is there says so at once, and then takes its time.
+                # A live peer acknowledges at once; the answer itself may take longer.
                 async with asyncio.timeout(reach):
                     await call.initial_metadata()
                 return (await call).data

@@ -153,7 +153,7 @@ class CallerRemoved(CallRefused):
 
 @dataclass(slots=True)
 class CallerCheck:
-    """Decides who may call this member. Told of changes by who owns it."""
+    """Decides who may call this member. Its owner keeps it up to date."""
 
     cluster_id: int
     member_id: int
@@ -164,7 +164,7 @@ class CallerCheck:
     version: int = 0
     """Of `members` (see `Membership`)."""
     command_version: int = 1
-    """What this member tells of itself."""
+    """How this member identifies itself to peers."""
     wire_version: int = wire.VERSION
     """The newest version of messages that this member speaks."""
 
@@ -213,7 +213,7 @@ class CallerCheck:
             raise CallRefused(f"member {number:x} is not a peer in this cluster")
 
     def check_non_member(self, auth: Certificate) -> None:
-        """Whether somebody who is no member yet may ask who the members are; raises CallRefused."""
+        """Check that a caller that is not a member yet may list members; raises CallRefused."""
         if self._by_name:
             names = _names(auth)
             if names not in [[each.name] for each in self.members.values()]:
@@ -271,7 +271,7 @@ def _names(auth: Certificate) -> list[str]:
 
 
 def _shown(names: list[str]) -> str:
-    return ", ".join(names) or "nobody"
+    return ", ".join(names) or "no name"
 
 
 def _hex(text: object) -> int:

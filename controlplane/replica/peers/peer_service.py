@@ -61,7 +61,7 @@ class Callee(Protocol):
 
     @property
     def query_handler(self) -> QueryHandler | None:
-        """None: nobody is there who could answer."""
+        """None: no handler is set."""
 
     def stream_began(self, stream: Incoming) -> None: ...
 

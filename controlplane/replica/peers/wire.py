@@ -1,8 +1,8 @@
 """Messages of the core as protobuf, and back. Pure.
 
-Members of two versions talk in the older one: each tells the newest that it speaks when a stream is
-opened. What the peer's version does not know is not sent, and what is not known here is passed over
-and said, so that nothing that a newer member says ends a stream or this member.
+Members of two versions talk in the older one: each announces the newest that it speaks when a
+stream is opened. What the peer's version does not know is not sent, and what is not known here is
+passed over and said, so that nothing that a newer member says ends a stream or this member.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -71,7 +71,7 @@ def decode(message: pb.Message) -> raft.Message:
 
 
 def _entries(data: bytes) -> tuple[raft.Entry, ...]:
-    """Those of an append message, if all can be read: what is in the log must not stop anybody."""
+    """Those of an append message, if all can be read: what is in the log must not stop a member."""
     entries = tuple(encoding.decode_entries(data))
     for entry in entries:
         if entry.kind is raft.EntryKind.CONFIGURATION:

@@ -58,7 +58,7 @@ class ReceivedSnapshots:
         """Counts the streams: what comes on an earlier one is not listened to."""
 
     async def kept(self, snapshot: SnapshotMeta, size: int) -> int:
-        """How many bytes of this file are here; whoever still sends it is cut off."""
+        """How many bytes of this file are here; a transfer in progress is aborted."""
         self._stream += 1
         return await self._kept_of(self._partial, snapshot, size)
 
@@ -101,7 +101,7 @@ class ReceivedSnapshots:
         self._loaded = None
 
     async def forget(self) -> None:
-        """Remove what is kept: nobody will go on with it."""
+        """Remove the partial file: its transfer will not be resumed."""
         partial, self._partial = self._partial, None
         self._stream += 1
         if partial is not None:
@@ -127,7 +127,7 @@ class ReceivedSnapshots:
         return self._partial
 
     def _finish(self, part: SnapshotPart) -> Any:
-        """Job: build the state; nobody else has it yet.
+        """Job: build the state, which is not shared yet.
 
         A file that is whole but means nothing to the state machine gets no name: the next start
         would choose it, and fail.

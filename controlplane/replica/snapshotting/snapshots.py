@@ -58,7 +58,7 @@ class Snapshots:
         self._worker = worker
         self._loop = asyncio.get_running_loop()
         self.saving = False
-        """Whether whoever calls `save` is at it."""
+        """Whether a call of `save` is in progress."""
 
     async def save(self, snapshot: SnapshotMeta, state_machine: StateMachine) -> Saved:
         """Write the state as of now, and remove old files. Raises OSError.
@@ -123,6 +123,6 @@ async def run_job(worker: Worker, job: Callable[[], T], loop: asyncio.AbstractEv
         loop.call_soon_threadsafe(settle, error)
 
     worker.submit(lambda: results.append(job()), done_elsewhere)
-    # A job that has begun cannot be called back: whoever is cancelled still waits for it.
+    # A running job cannot be cancelled, so a cancelled caller still waits for it.
     await asyncio.shield(done)
     return results[0]

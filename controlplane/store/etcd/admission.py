@@ -83,7 +83,7 @@ class Admission:
 
 
 def _is_for_learners(request: object) -> bool:
-    """A learner tells of itself and of what it happens to know, nothing more."""
+    """A learner serves its status and serializable reads, nothing more."""
     if isinstance(request, rpc_pb2.RangeRequest):
         return request.serializable
     return isinstance(request, rpc_pb2.StatusRequest)

@@ -1,4 +1,4 @@
-"""Who calls a method, as far as the transport can tell. Free of the gRPC library."""
+"""Who calls a method, as far as the transport knows. Free of the gRPC library."""
 
 from dataclasses import dataclass, field
 

@@ -39,7 +39,7 @@ async def create_watch(
 class CallersStore:
     """For what takes several requests, perhaps long after one another.
 
-    Who the caller is is established anew for each, since users may change meanwhile.
+    The caller's identity is established again for each, since users may change meanwhile.
     """
 
     def __init__(self, store: Store, caller: Caller) -> None:

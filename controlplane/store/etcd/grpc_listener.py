@@ -1,6 +1,6 @@
 """Serves etcd's gRPC API to clients on one address.
 
-The address is taken at once, so that whoever starts the process learns of a wrong one. Clients are
+The address is taken at once, so that the operator learns of a wrong one. Clients are
 served when the member has caught up with the cluster: who comes before waits for that, as at etcd.
 """
 
@@ -42,7 +42,7 @@ class ListenerConfig:
     cluster_id: int
     member_id: int
     tls: ServerCertificate | None = None
-    """None serves in the clear, to whoever can reach the address."""
+    """None serves in the clear, to any client that can reach the address."""
     max_request_bytes: int = 1536 * 1024
     leader_timeout: float = 3.0
     """Seconds without a leader after which watches that require one end."""
@@ -58,7 +58,7 @@ class GrpcListener:
     def __init__(
         self, config: ListenerConfig, store: Store, calls: ClientCalls | None = None
     ) -> None:
-        """`calls` is what counts those that come, if anybody wants to know."""
+        """`calls`, if given, counts incoming calls."""
         self._config = config
         self.calls = calls or ClientCalls()
         self._store = store

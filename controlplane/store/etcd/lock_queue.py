@@ -1,6 +1,6 @@
 """Lines in which callers wait for a lock or for leadership (etcd: client/v3/concurrency).
 
-Whoever stands in the line NAME has the key NAME/LEASE, the lease in hexadecimal, and loses it with
+A waiter in the queue NAME has the key NAME/LEASE, the lease in hexadecimal, and loses it with
 the lease. It is the turn of the key that was created first. Each waits only for the one before it
 to go, so that one caller wakes when one goes. Clients that run the same recipe themselves stand in
 the same lines.
@@ -22,7 +22,7 @@ LEASE_TTL = 60
 
 
 class Place(NamedTuple):
-    """Somebody's place in a line."""
+    """A waiter's position in a queue."""
 
     key: bytes
     created: int
@@ -46,7 +46,7 @@ class LockQueue:
         self._prefix_end = name + b"0"
 
     async def wait(self, lease: int, value: bytes = b"") -> Place:
-        """Stand in line, and return when it is the lease's turn; whoever stops waiting leaves it.
+        """Enqueue, and return when it is the lease's turn; a cancelled waiter is dequeued.
 
         Raises LeaseNotFound.
         """
@@ -95,7 +95,7 @@ class LockQueue:
             stream.close()
 
     async def _join(self, lease: int, value: bytes = b"") -> Place:
-        """Stand in line, or stay where this lease stands already, with this value.
+        """Enqueue with this value; a lease that is queued already keeps its position.
 
         Raises LeaseNotFound.
         """
@@ -113,7 +113,7 @@ class LockQueue:
         return place
 
     async def _turn(self, place: Place) -> None:
-        """Wait until nobody stands before this place."""
+        """Wait until this position is the head of the queue."""
         while True:
             before = await self._at_end(rq.SortOrder.DESCEND, place.created - 1)
             if before.kv is None:

@@ -110,7 +110,7 @@ def watch_create_request(message: rpc_pb2.WatchCreateRequest) -> rq.WatchCreateR
 
 
 class ResponseWriter:
-    """Makes the responses of one member; `term` tells its raft term now."""
+    """Makes the responses of one member; `term` returns its raft term now."""
 
     def __init__(self, cluster_id: int, member_id: int, term: Callable[[], int]) -> None:
         self._cluster_id = cluster_id

@@ -1,4 +1,4 @@
-"""Tells the other members what this one is called and where clients reach it (etcd: publishV3)."""
+"""Publishes this member's name and client URLs to the cluster (etcd: publishV3)."""
 
 import asyncio
 import logging
@@ -25,7 +25,7 @@ class Publication:
         fatal: OnDeath,
         peer_urls: Sequence[str] = (),
     ) -> None:
-        """`peer_urls`: where the others should find this member, if it was told; it says so if they
+        """`peer_urls`: where the others should find this member, if configured; it warns if they
         look elsewhere, and changes nothing."""
         self._members = members
         self._member_name = member_name
@@ -52,7 +52,7 @@ class Publication:
                     self._warn_if_elsewhere()
                 return
             except errors.StoreError as error:
-                log.info("the other members were not told of this one yet: %s", error)
+                log.info("this member's attributes are not published yet: %s", error)
             # That may be why.
             warned = warned or self._warn_if_elsewhere()
             await asyncio.sleep(RETRY_INTERVAL)

@@ -20,7 +20,7 @@ class LockService:
     async def lock(self, request: lock_pb2.LockRequest, caller: Caller) -> lock_pb2.LockResponse:
         """Raises LeaseNotFound, and SessionExpired if the lease ran out while waiting.
 
-        The lease is renewed until the lock is held. Whoever stops waiting leaves the line.
+        The lease is renewed until the lock is held. A cancelled waiter leaves the queue.
         """
         store = CallersStore(self._store, caller)
         line = LockQueue(store, request.name)

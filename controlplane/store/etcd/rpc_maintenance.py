@@ -103,7 +103,7 @@ class MaintenanceService:
     async def move_leader(
         self, request: rpc_pb2.MoveLeaderRequest, caller: Caller
     ) -> rpc_pb2.MoveLeaderResponse:
-        """Raises NotLeader: as in etcd only the leader is asked."""
+        """Raises NotLeader: as in etcd only the leader serves this."""
         await check_admin(self._store, caller)
         if not self._store.status().replica.is_leader:
             raise errors.NotLeader
@@ -145,7 +145,7 @@ class MaintenanceService:
 
 class _Unread:
     """What is left of a snapshot. Until it is read or dropped no compacted history is freed, so it
-    is dropped when nobody reads on for `patience` seconds."""
+    is dropped when the client stops reading for `patience` seconds."""
 
     def __init__(self, chunks: Iterator[bytes], patience: float) -> None:
         self._chunks: Iterator[bytes] | None = chunks

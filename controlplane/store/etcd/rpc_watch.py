@@ -18,9 +18,9 @@ from podling.controlplane.store.watch_streams import WatchStream
 class WatchService:
     """etcdserverpb.Watch
 
-    A client that will ask nothing more (it closed its half of the stream) is still told of what it
-    asked for, as by etcd. One that requires a leader is cut off with "no leader" when none has been
-    known for `leader_timeout` seconds, so that it can look for another member.
+    A client that will send no more requests (it closed its half of the stream) is still notified of
+    what it asked for, as by etcd. One that requires a leader is cut off with "no leader" when none
+    has been known for `leader_timeout` seconds, so that it can look for another member.
     """
 
     def __init__(self, store: Store, writer: ResponseWriter, *, leader_timeout: float) -> None:

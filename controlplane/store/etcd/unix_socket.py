@@ -15,7 +15,7 @@ MODE = 0o600
 
 @contextlib.contextmanager
 def private(path: Path) -> Iterator[None]:
-    """Inside, somebody may bind a socket at `path`, for this process's user alone.
+    """Inside, the caller may bind a socket at `path`, for this process's user alone.
 
     One that a dead process has left there is removed. Raises OSError if a process listens there, if
     it is no socket, or none can be made there.
@@ -50,7 +50,7 @@ def _is_served(path: Path) -> bool:
 
 
 def _try(path: Path) -> None:
-    """The library that is to bind it would not tell why it cannot."""
+    """The library that is to bind it would not report why it cannot."""
     with socket.socket(socket.AF_UNIX) as made:
         made.bind(str(path))
     path.unlink()

@@ -1,7 +1,7 @@
 """Alarms: what a member has found wrong with itself (etcd: server/etcdserver/api/v3alarm).
 
 They are replicated, so that every member refuses the same commands from the same one on, and stay
-until somebody has looked and taken them back:
+until an operator has looked and disarmed them:
 
     NOSPACE   a member is over its quota: nothing that adds to the store
     CORRUPT   a member has other keys than the leader: nothing at all

@@ -28,7 +28,7 @@ kind or field is proposed only when every member understands it, which UPGRADE s
 
 Version 2 brought authentication and alarms.
 
-To add one: raise VERSION, and let `since` tell which commands need it.
+To add one: raise VERSION, and let `since` say which commands need it.
 """
 
 import struct

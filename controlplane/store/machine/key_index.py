@@ -75,7 +75,7 @@ class KeyIndex:
     def compact(self, revision: int) -> list[KeyValue]:
         """Forget what no read at `revision` or later can see; return what was forgotten.
 
-        If that is every record, the index is of no more use (`is_dead_at` tells beforehand).
+        If that is every record, the index is of no more use (`is_dead_at` predicts that).
         """
         if self.newest.mod_revision <= revision:
             dropped, self.older = self.older or [], None

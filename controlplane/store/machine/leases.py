@@ -3,17 +3,17 @@
 What is replicated is which leases exist, their time-to-live, and which keys are attached. Grants,
 renewals and revocations are commands in the log, so every member has them. When a lease ends is
 not replicated: each member counts from when it applied the grant or the last renewal, which is
-never before the client was told. Only the leader acts on it, by proposing a revocation; so a lease
-ends for everybody at one revision. A renewal may stand in the log before the revocation although
-the leader did not know of it when it proposed that; it counts all the same. So the leader names how
-often the lease had been renewed when its time was up, and if that has changed the lease lives on.
-A member that begins to lead gives every lease its full time again, because clients could not renew
-while there was no leader. (etcd can keep the time left of long leases by checkpoints; that is an
-experiment of its own, and not here.)
+never before the time promised to the client. Only the leader acts on it, by proposing a revocation;
+so a lease ends on all members at one revision. A renewal may stand in the log before the revocation
+although the leader did not know of it when it proposed that; it counts all the same. So the leader
+names how often the lease had been renewed when its time was up, and if that has changed the lease
+lives on. A member that begins to lead gives every lease its full time again, because clients could
+not renew while there was no leader. (etcd can keep the time left of long leases by checkpoints;
+that is an experiment of its own, and not here.)
 
 Worked example, times in seconds: a lease of 5 is granted at 100, so it ends at 105. Renewed at 103
 it ends at 108; `expired(106)` then finds that the entry made at 100 is no longer true and makes one
-for 108. At 108.5 the lease is returned, and again a second later if nobody revoked it meanwhile.
+for 108. At 108.5 the lease is returned, and again a second later if it was not revoked meanwhile.
 """
 
 import heapq

@@ -53,7 +53,7 @@ class Found(NamedTuple):
     total: int
     """Keys in the range, whatever the limit."""
     revision: int
-    """The store's revision when it was read, also where an older one was asked for."""
+    """The store's revision when it was read, also where an older one was requested."""
 
 
 class Mvcc:

@@ -29,7 +29,7 @@ def execute(store: Mvcc, request: RangeRequest) -> RangeResponse:
     if request.count_only:
         count = store.count(request.key, request.range_end, request.revision)
         return RangeResponse(store.read_revision, (), False, count)
-    # Filters and sorting need every key. One more than the limit tells whether there are more.
+    # Filters and sorting need every key. One more than the limit shows whether there are more.
     everything = request.sort_order != SortOrder.NONE or _has_filters(request)
     found = store.range(
         request.key,

@@ -2,7 +2,7 @@
 
 A command that is refused (an unknown lease, a compacted revision, a user who may not) is refused on
 every member alike and changes nothing; the refusal is its result. Watchers belong to this member
-alone: they are told of every transaction here, and see no difference between a leader and a
+alone: they are notified of every transaction here, and see no difference between a leader and a
 follower.
 """
 
@@ -75,14 +75,14 @@ class StoreStateMachine:
         """The newest version of commands that may be proposed; the same on every member."""
         self.store = Mvcc()
         self.replaced: list[Mvcc] = []
-        """Stores that snapshots have replaced, to be taken apart by whoever keeps house."""
+        """Stores that snapshots have replaced, to be freed by housekeeping."""
         self.leases = Leases()
         self.watchers = Watchers(lambda: self.store, max_pending_bytes)
         self.auth = AuthStore()
         self.tokens = Tokens(token_ttl)
         self.alarms = Alarms()
         self.on_hash_check: Callable[[HashCheckRequest], None] = lambda check: None
-        """Told when this member should compare its keys with the leader's; must not raise."""
+        """Called when this member should compare its keys with the leader's; must not raise."""
         self._index = 0
         self._handlers: dict[type, Callable[[Any], object]] = {
             PutRequest: self._put,

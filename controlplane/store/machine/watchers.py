@@ -1,9 +1,9 @@
-"""Who watches what, and what each has yet to be told (etcd: mvcc/watchable_store.go).
+"""Watchers, their key ranges and their pending events (etcd: mvcc/watchable_store.go).
 
 A watcher is synced when everything up to the store's revision has been handed to it or is pending;
 each new transaction is then offered to it once, as it happens. Otherwise it is unsynced: it holds
-only the revision from which on it has been told nothing, and reads the history from there when it
-is asked for a batch. A new watcher with an old start revision begins unsynced. A synced one whose
+only the revision from which on it has been sent nothing, and reads the history from there when it
+is polled for a batch. A new watcher with an old start revision begins unsynced. A synced one whose
 reader is slow becomes unsynced when its pending events reach a bound, so that a slow reader costs a
 number, not memory. If the history is compacted before it was read, the watch ends with Compacted.
 
@@ -35,7 +35,7 @@ SLICE = 1000
 
 
 class Batch(NamedTuple):
-    """What a watcher is told at once."""
+    """Events that are sent to a watcher together."""
 
     events: Sequence[Event]
     revision: int
@@ -138,8 +138,8 @@ class Watchers:
             events = _joined(watcher.pending)
             watcher.pending, watcher.pending_bytes = [], 0
             # An unsynced watcher's pending events end before the revision it goes on from.
-            told = self._store().revision if watcher.synced else watcher.next_revision - 1
-            return Batch(events, told)
+            delivered = self._store().revision if watcher.synced else watcher.next_revision - 1
+            return Batch(events, delivered)
         if watcher.synced:
             return None
         return self._catch_up(watcher)

@@ -1,6 +1,6 @@
 """An entry of the log in one line: what it asks of the store, without what is kept secret.
 
-Values are told by their size, password and token hashes not at all.
+Values are shown by their size, password and token hashes not at all.
 """
 
 from podling.controlplane.raft import configuration_entry
@@ -70,12 +70,12 @@ def describe_configuration(configuration: Configuration) -> str:
         "learners": configuration.learners,
     }
     names = _names(configuration)
-    told = [
+    described = [
         f"{what} {', '.join(names.get(each, f'{each:x}') for each in sorted(members))}"
         for what, members in groups.items()
         if members
     ]
-    return "; ".join(told) or "no members"
+    return "; ".join(described) or "no members"
 
 
 def _names(configuration: Configuration) -> dict[int, str]:

@@ -1,4 +1,4 @@
-"""What can be wrong with what a command on files was told. The texts are for its user."""
+"""Errors in the arguments of offline commands. The texts are for their user."""
 
 
 class OfflineError(Exception):

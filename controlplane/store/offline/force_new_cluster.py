@@ -8,7 +8,7 @@ noted as removed, so that none of them can come back and disagree.
 Entries that are not known to be committed are kept. etcd drops them (raft.go, `ForceNewCluster`),
 by the commit index on disk. That index may be behind: it is written with later entries, so what was
 acknowledged last is often beyond it, and dropping would lose it. Keeping an entry that was never
-acknowledged does no harm: its proposer was told that the outcome is unknown.
+acknowledged does no harm: its proposer was informed that the outcome is unknown.
 """
 
 from dataclasses import dataclass, replace
@@ -50,9 +50,9 @@ def plan(disk: Disk, path: Path) -> Plan:
     """Read the directory, changing nothing. Raises OfflineError."""
     found = inspect(disk, path)
     if not found.starts or found.identity is None:
-        told = "; ".join(f"{each.path}: {each.what}" for each in found.problems)
+        problems = "; ".join(f"{each.path}: {each.what}" for each in found.problems)
         raise OfflineError(
-            f"no member would start on {path}: {told}. See `podling store inspect {path}`"
+            f"no member would start on {path}: {problems}. See `podling store inspect {path}`"
         )
     in_force = found.configuration()
     member_id = found.identity.member_id

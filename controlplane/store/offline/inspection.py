@@ -57,7 +57,7 @@ class Inspection:
 
     @property
     def is_void(self) -> bool:
-        """Whether the log does not go on from the newest snapshot: a start begins it anew."""
+        """Whether the log does not go on from the newest snapshot: a start begins it again."""
         return not log_reader.continues(self.log.entries, self.newest)
 
     @property
@@ -141,7 +141,7 @@ def _check_complete(found: Inspection) -> None:
         found.problems.append(problem)
     if found.is_void:
         what = f"it does not go on from the snapshot at entry {begun}, which was taken over later"
-        remedy = "Nothing: the next start begins it anew behind that snapshot"
+        remedy = "Nothing: the next start begins it again behind that snapshot"
         found.problems.append(Problem(found.path / "wal", None, what, remedy, harmless=True))
         return
     what = ""

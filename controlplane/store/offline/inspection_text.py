@@ -19,7 +19,7 @@ def lines(found: Inspection, wanted: Wanted) -> Iterator[str]:
     yield str(found.path)
     yield f"  identity       {found.identity or 'unknown'}, format {found.format or 'unknown'}"
     state = found.log.hard_state
-    vote = f"{state.vote:x}" if state.vote else "nobody"
+    vote = f"{state.vote:x}" if state.vote else "none"
     yield f"  hard state     term {state.term}, vote for {vote}, {state.commit} entries committed"
     if (configuration := found.configuration()) is not None:
         index, members = configuration

@@ -19,7 +19,7 @@ from podling.controlplane.wal.records import Record, RecordKind
 from podling.controlplane.wal.segments import Identity, Segment
 
 _PROBLEMS_OF_A_FILE = 20
-"""After so many, nothing in a file is worth reading."""
+"""After this many, nothing in a file is worth reading."""
 _WRITTEN_REMEDY = (
     "If the member runs, it may be writing there now: inspect again. Otherwise nothing: the next "
     "start cuts it off. It was never acknowledged"

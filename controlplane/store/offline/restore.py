@@ -1,7 +1,7 @@
 """A new data directory from a saved snapshot: a new cluster, with new ids, that begins with it.
 
 Every member is restored from the same file, each into a directory of its own, with the same list
-of members. Their ids are derived from that list and the token, so all agree, and nobody of the
+of members. Their ids are derived from that list and the token, so all agree, and no member of the
 former cluster can be taken for a member of the new one.
 """
 
@@ -43,7 +43,7 @@ class RestoreRequest:
     bump_revision: int = 0
     """Added to the revision, so that no client sees one twice."""
     mark_compacted: bool = False
-    """Let every watch and cache begin anew, by compacting at the new revision."""
+    """Let every watch and cache start over, by compacting at the new revision."""
 
 
 @dataclass(frozen=True, slots=True)

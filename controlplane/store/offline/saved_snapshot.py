@@ -25,7 +25,7 @@ _PIECE = 256 * 1024
 
 @dataclass(frozen=True, slots=True)
 class SnapshotStatus:
-    """What `snapshot status` tells, in etcd's terms."""
+    """What `snapshot status` reports, in etcd's terms."""
 
     hash: int
     """First four bytes of the SHA-256 of the state."""

@@ -59,7 +59,7 @@ def _make(settings: ApiServerSettings, clock: WallClock) -> Files:
         folder / "ca.crt",
         folder / "ca.key",
         clock,
-        "remove the folder, and all of it is made anew",
+        "remove the folder, and all of it is made again",
     )
     service = str(ipaddress.ip_network(settings.service_range)[1])
     addresses = {settings.advertise_address, settings.bind_address, LOOPBACK, service}

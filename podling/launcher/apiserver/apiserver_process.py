@@ -31,7 +31,7 @@ NAME = "apiserver"
 
 
 def run(settings: ApiServerSettings) -> int:
-    """Run the API server until it is told to stop; returns the exit code. Raises LauncherError."""
+    """Run the API server until it is signalled to stop; returns the exit code. Raises LauncherError."""
     logs.configure(NAME)
     tls = apiserver_certificates.serving_files(settings, system_wall_clock)
     callers = authentication_files.read(settings.authentication, settings.cert_dir)

@@ -1,4 +1,4 @@
-"""What `podling apiserver` is told, checked. Pure: no file is read, no address bound.
+"""Validated settings of `podling apiserver`. Pure: no file is read, no address bound.
 
 Names and meanings are kube-apiserver's (Kubernetes reference, "kube-apiserver").
 """
@@ -128,8 +128,8 @@ def _serving(flags: ApiServerFlags) -> Files:
     )
     if pair[0] and not flags.client_ca_file:
         raise SettingsError(
-            "--tls-cert-file needs --client-ca-file beside it, whose certificates tell who is "
-            "asking; or leave both out, and they are made"
+            "--tls-cert-file needs --client-ca-file beside it, to verify the certificates of "
+            "clients; or leave both out, and they are made"
         )
     return Files(*pair, flag_values.path(flags.client_ca_file))
 
@@ -157,21 +157,21 @@ def _files(
 
 
 def _advertised(flags: ApiServerFlags) -> str:
-    """Where the other parts of the cluster find this server, in the form that all servers tell."""
+    """Where the other parts of the cluster find this server, in the form that all servers publish."""
     bound = ipaddress.ip_address(flags.bind_address)
     if flags.advertise_address:
         _check_address("advertise-address", flags.advertise_address)
         advertised = ipaddress.ip_address(flags.advertise_address)
         if advertised.is_unspecified:
             raise SettingsError(
-                f"--advertise-address: nobody can connect to {flags.advertise_address}; name the "
+                f"--advertise-address: no client can connect to {flags.advertise_address}; name the "
                 "address that others use"
             )
         return str(advertised)
     if bound.is_unspecified:
         raise SettingsError(
             f"--advertise-address is required with --bind-address={flags.bind_address}: the "
-            "cluster is told one address, not all"
+            "cluster needs one address, not all"
         )
     return str(bound)
 

@@ -36,19 +36,19 @@ class ForkClient:
         return int(answer["pid"])
 
     def ensure_credentials(self) -> list[str]:
-        """Have those written that are missing; returns what is to be told of it."""
+        """Have those written that are missing; returns messages for the user."""
         answer, _ = self._ask({"op": "credentials"})
-        return list(answer["told"])
+        return list(answer["messages"])
 
     def listen(self, address: str, port: int) -> socket.socket:
-        """The TCP listener of a service address, shared with whoever else asks for it."""
+        """The TCP listener of a service address, shared with all processes that request it."""
         _, descriptors = self._ask({"op": "listen", "address": address, "port": port})
         if not descriptors:
             raise ForkServerError(f"no listener for {address}:{port} came with the answer")
         return socket.socket(fileno=descriptors[0])
 
     def release(self, address: str, port: int) -> None:
-        """The service is gone: nobody shall be given this listener any more."""
+        """The service is gone: stop handing out its listener."""
         self._ask({"op": "release", "address": address, "port": port})
 
     def keep_warm(self, address: str) -> None:
@@ -93,7 +93,7 @@ class ForkClient:
 def start_fork_server(
     layout: Layout, listener: socket.socket, tether: int | None
 ) -> subprocess.Popen[bytes] | None:
-    """Start it with its lock held: whoever comes while it imports knows that it is there.
+    """Start it with its lock held: other clients then see it while it is still importing.
 
     Returns the child, or None if a warm server has forked it, which is then its parent.
     """

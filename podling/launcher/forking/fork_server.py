@@ -1,11 +1,11 @@
 """The fork server: a process that imported everything once and forks the cluster's processes.
 
 A process forked from it serves within milliseconds and shares its memory (`docs/decisions/`
-tells the figures). It holds the shared API listener, so that a killed replica costs a new
+has the figures). It holds the shared API listener, so that a killed replica costs a new
 connection nothing: the others accept from the same queue. When none is left, clients are refused.
 
 It never starts an event loop, a thread or a gRPC channel, because none of them survives a fork. It
-restarts nothing on its own: what was killed stays dead until somebody asks.
+restarts nothing on its own: what was killed stays dead until a client requests its start.
 
 Protocol: one request a connection, a line of JSON each way; `listen` answers with a descriptor,
 of which the fork server keeps a copy for the next who asks, until all who asked have sent
@@ -14,7 +14,7 @@ of which the fork server keeps a copy for the next who asks, until all who asked
     {"op": "start", "name": "replica-1"}                  {"pid": 4711}
     {"op": "listen", "address": "127.23.0.9", "port": 80} {} and a listening socket
     {"op": "release", "address": "127.23.0.9", "port": 80} {}
-    {"op": "credentials"}                                 {"told": ["..."]}
+    {"op": "credentials"}                                 {"messages": ["..."]}
     {"op": "keep-warm", "address": "..."}                 {}  see `warm_server`
     {"op": "ping"}                                        {}
     {"op": "exit"}                                        {}
@@ -67,14 +67,14 @@ class Processes(Protocol):
         """Import what the processes need that are started first."""
 
     def ensure_credentials(self) -> list[str]:
-        """In a child: write those that are missing; returns what is to be told of it."""
+        """In a child: write those that are missing; returns messages for the user."""
 
     def keep_warm(self, address: str) -> None:
         """In a child: be a warm server at `address`, as long as it is good for something."""
 
 
 class ForkServer:
-    """Serves requests until told to exit."""
+    """Serves requests until an exit request."""
 
     def __init__(
         self,
@@ -147,7 +147,7 @@ class ForkServer:
         self._ended(holder.pid, name)
 
     def _cut(self) -> bool:
-        """Whoever held the tether has gone: kill everything, and wait until it is dead."""
+        """The tether's holder has gone: kill everything, and wait until it is dead."""
         for pid in self._children:
             os.kill(pid, signal.SIGKILL)
         for descriptor in self._adopted:
@@ -180,7 +180,7 @@ class ForkServer:
             except (ValueError, KeyError, TypeError) as error:
                 answer, descriptor = {"error": str(error)}, None
             data = json.dumps(answer).encode() + b"\n"
-            with contextlib.suppress(OSError):  # who asked has gone
+            with contextlib.suppress(OSError):  # the client has gone
                 if descriptor is None:
                     connection.sendall(data)
                 else:
@@ -212,7 +212,7 @@ class ForkServer:
         if (pid := os.fork()) == 0:
             try:
                 _forget_parent()
-                answer: dict[str, Any] = {"told": self._processes.ensure_credentials()}
+                answer: dict[str, Any] = {"messages": self._processes.ensure_credentials()}
             except (LauncherError, OSError) as error:
                 answer = {"error": str(error)}
             try:
@@ -266,8 +266,8 @@ class ForkServer:
             logs.configure(name)
             code = self._processes.run(name)
         except BaseException as error:  # the last frame of this process
-            told = isinstance(error, LauncherError)  # its text says all there is to know
-            log.critical("%s ends: %s", name, error, exc_info=None if told else error)
+            actionable = isinstance(error, LauncherError)  # its text says all there is to know
+            log.critical("%s ends: %s", name, error, exc_info=None if actionable else error)
         finally:
             logging.shutdown()
             sys.stderr.flush()

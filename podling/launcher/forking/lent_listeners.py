@@ -13,7 +13,7 @@ from podling.aiokit.addresses import BACKLOG, listen
 class ApiListener:
     """The listener that all API servers of the cluster inherit; closed, it keeps its address.
 
-    That holds for a port that was asked for by number, not for one that the kernel chose.
+    That holds for a port that was requested by number, not for one that the kernel chose.
     """
 
     def __init__(self, listener: socket.socket) -> None:
@@ -38,7 +38,7 @@ class ApiListener:
 
 
 class LentListeners:
-    """Listeners of Services, each shared by the processes that asked for it."""
+    """Listeners of Services, each shared by the processes that requested it."""
 
     def __init__(self) -> None:
         self._listeners: dict[tuple[str, int], socket.socket] = {}

@@ -70,7 +70,7 @@ def holder(path: Path) -> Holder | None:
 
 
 def _lock(descriptor: int, how: int) -> bool:
-    """Whether it could be had now."""
+    """Whether it could be acquired now."""
     try:
         fcntl.flock(descriptor, how | fcntl.LOCK_NB)
     except BlockingIOError:

@@ -72,9 +72,9 @@ class Processes:
 
     def ensure_credentials(self) -> list[str]:
         """Raises CredentialsError."""
-        told: list[str] = []
-        credentials.ensure(self._layout, self._cluster(), system_wall_clock, told.append)
-        return told
+        messages: list[str] = []
+        credentials.ensure(self._layout, self._cluster(), system_wall_clock, messages.append)
+        return messages
 
     def run(self, name: str) -> int:
         """Run it to its end; returns the exit code. Raises LauncherError."""

@@ -4,10 +4,11 @@ A cluster that is up leaves one behind. `podling up` finds it at an address in L
 namespace, which has no file that could be left over, and sends it a folder, an environment and
 descriptors; a process forked from it is the fork server of that folder.
 
-It serves only who could have started it: the address tells apart users, privileges, limits,
-namespaces and installations, and each side checks the other's user and namespaces. So a pod, which
-does not see the cluster's folder, can neither have a process outside nor pass for the server. It
-ends when it has not been needed for a while, and when the code that it imported has changed since.
+It serves only clients that could have started it: the address distinguishes users, privileges,
+limits, namespaces and installations, and each side checks the other's user and namespaces. So a
+pod, which does not see the cluster's folder, can neither have a process outside nor pass for the
+server. It ends when it has not been needed for a while, and when the code that it imported has
+changed since.
 """
 
 import contextlib
@@ -42,7 +43,7 @@ LENGTH_BYTES = 4
 GO = b"!"
 """Answers the answer: the fork server is waited for."""
 STATUS = ("Umask", "Uid", "Gid", "Groups", "Cap", "NoNewPrivs", "Seccomp", "Cpus_allowed")
-"""Beginnings of the lines in /proc/self/status that tell what a child inherits."""
+"""Beginnings of the lines in /proc/self/status that show what a child inherits."""
 READ_AT_START = ("GRPC_", "LANG", "LC_", "LD_", "MALLOC_", "OPENSSL_", "PYTHON", "SSL_", "TZ")
 """Variables that libraries read when they are loaded: a process cannot change them later."""
 
@@ -185,7 +186,7 @@ def _become(
         os.environ.clear()
         os.environ.update(environment)
         with connection:
-            # Whoever waited in vain for the answer has started another fork server.
+            # A client that timed out has started another fork server.
             wanted = connection.recv(1) == GO
         code = serve_cluster(root, descriptors) if wanted else 0
     except Exception:  # the last frame of this process
@@ -210,7 +211,7 @@ def _is_our_like(connection: socket.socket) -> bool:
 
 
 def _code() -> frozenset[tuple[str, int, int]]:
-    """What was imported and what comes with it, with what tells a file from a later one."""
+    """The imported files and their data, each with a stamp that changes with the file."""
     files = {getattr(module, "__file__", None) for module in tuple(sys.modules.values())}
     package = Path(podling.__file__).parent
     files.update(map(str, package.glob("*/data/*")))

@@ -173,7 +173,7 @@ class Connection(asyncio.Protocol):
 
 
 def split(kvs: Sequence[KeyValue]) -> Iterator[Sequence[KeyValue]]:
-    """In parts of about `PART_BYTES`, so that nobody is held up by encoding or decoding them."""
+    """In parts of about `PART_BYTES`, so that no loop is blocked by encoding or decoding them."""
     begin = size = 0
     for at, kv in enumerate(kvs):
         size += len(kv.key) + len(kv.value) + 64

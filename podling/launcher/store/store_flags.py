@@ -65,12 +65,12 @@ class StoreFlags:
     watch_progress_notify_interval: str = _flag(
         "10m",
         MEMBER,
-        "Time between two reports to watches that asked for them and see no events.",
+        "Time between two reports to watches that requested them and see no events.",
         "experimental-watch-progress-notify-interval",
     )
 
     initial_advertise_peer_urls: str = _flag(
-        "http://localhost:2380", CLUSTERING, "This member's peer URLs, as others are told."
+        "http://localhost:2380", CLUSTERING, "This member's peer URLs, as advertised to peers."
     )
     initial_cluster: str = _flag(
         "",
@@ -83,14 +83,14 @@ class StoreFlags:
     initial_cluster_token: str = _flag(
         "etcd-cluster",
         CLUSTERING,
-        "Tells this cluster from others with the same URLs.",
+        "Distinguishes this cluster from others with the same URLs.",
         secret=True,
     )
     strict_reconfig_check: bool = _flag(
         True, CLUSTERING, "Refuse changes of members that could cost the quorum."
     )
     advertise_client_urls: str = _flag(
-        "http://localhost:2379", CLUSTERING, "This member's client URLs, as clients are told."
+        "http://localhost:2379", CLUSTERING, "This member's client URLs, as advertised to clients."
     )
 
     cert_file: str = _flag("", CLIENT_SECURITY, "Certificate of the server, PEM.")
@@ -182,4 +182,4 @@ class StoreFlags:
     enable_v2: bool = _absent(False, "The API of etcd 2 is not served.")
     proxy: str = _absent("off", "There is no proxy.")
     wal_dir: str = _absent("", "The log is in the data directory.")
-    discovery: str = _absent("", "Members are told by --initial-cluster.")
+    discovery: str = _absent("", "Members are listed by --initial-cluster.")

@@ -1,8 +1,8 @@
 """Which member this is: the one its data directory belongs to, one that was added, or a new one.
 
 As in etcd, a data directory that was used before wins over what the flags say of the cluster: they
-describe a first start only. At a first start the others are asked, so that a member which has lost
-its data does not begin again under its old name, having forgotten what it promised.
+describe a first start only. At a first start the others are queried, so that a member which has
+lost its data does not begin again under its old name, having forgotten what it promised.
 """
 
 import logging
@@ -73,7 +73,7 @@ def _config(
 ) -> ReplicaConfig:
     described = members.get(identity.member_id)
     if described is None or (described.name != settings.name and not settings.join):
-        # The flags describe another beginning; what is on disk tells of the others.
+        # The flags describe another beginning; what is on disk names the others.
         members = {identity.member_id: Member(settings.name, _own_urls(settings))}
     return ReplicaConfig(
         name=settings.name,
@@ -109,7 +109,7 @@ def _check_usable(directory: Path) -> None:
 
 
 def _warn_if_open(directory: Path) -> None:
-    """The files are for this user alone; but whoever may write beside them may take them away."""
+    """The files are private, but any user who may write to their folder can remove them."""
     if not directory.exists():
         return
     mode = directory.stat().st_mode
@@ -121,7 +121,7 @@ def _warn_if_open(directory: Path) -> None:
 
 
 def _kept(directory: Path, disk: Disk) -> Identity | None:
-    """Whose data directory it is; None if nobody has used it yet."""
+    """Whose data directory it is; None if it has not been used yet."""
     path = directory / data_dir.IDENTITY
     return data_dir.parse_identity(path, disk.read(path))[0] if disk.exists(path) else None
 
@@ -187,19 +187,19 @@ async def _check_not_begun(
             _all_urls(settings), _own_urls(settings), tls, timeout=0.0
         )
     except CannotJoin:
-        return  # nobody is there yet, or it is another cluster, which will refuse this member
+        return  # no peer is up yet, or it is another cluster, which will refuse this member
     if found.cluster_id == identity.cluster_id:
         _refuse_begun(settings, identity, found, lost)
 
 
 def _refuse_begun(settings: StoreSettings, identity: Identity, found: Found, lost: str) -> None:
-    """Who has told where clients reach it has been started."""
+    """A member that has published client URLs has been started before."""
     me = found.membership.members.get(identity.member_id)
     if me is not None and me.client_urls:
         raise NotAMember(
             f"member {settings.name} ({identity.member_id:x}) has already been bootstrapped, but "
             f"{settings.data_dir} {lost}. Without its data it could undo what it acknowledged: "
-            "restore the directory; or remove the member from the cluster, add it anew, and start "
+            "restore the directory; or remove the member from the cluster, add it again, and start "
             "it with an empty directory and --initial-cluster-state=existing"
         )
 

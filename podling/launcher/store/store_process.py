@@ -43,7 +43,7 @@ TOKEN_KEYS = "podling.launcher.store.token_keys"
 REQUEST_SECONDS = 5.0
 """How long a request may take when the leader does not change; two elections more as it does."""
 EXPECTED = (DataDirectoryError, ReplicaError, TransportError, InconsistentData)
-"""What keeps a member from starting and is for whoever runs it: their texts say what to do."""
+"""Start-up errors that are the operator's to fix: their texts say what to do."""
 
 
 class CannotStart(LauncherError):
@@ -51,7 +51,7 @@ class CannotStart(LauncherError):
 
 
 def run(settings: StoreSettings) -> int:
-    """Run the member until it is told to stop; returns the exit code. Raises LauncherError."""
+    """Run the member until it is signalled to stop; returns the exit code. Raises LauncherError."""
     try:
         logs.configure(settings.name, settings.log_level, settings.log_outputs)
     except OSError as error:
@@ -185,7 +185,7 @@ class AtOnce:
     """Starts the store so that a signal to stop meanwhile ends the process at once.
 
     Reading a large log back keeps the event loop busy, which hears of signals only afterwards. A
-    member that has not started has promised nothing to anybody, so it can just end.
+    member that has not started has acknowledged nothing, so it can just end.
     """
 
     def __init__(self, server: StoreServer) -> None:
@@ -211,7 +211,7 @@ class Farewell:
     So those who write notice nothing, and those who watch go on at another member.
     """
 
-    name = "farewell"
+    name = "leadership-transfer"
 
     def __init__(self, server: StoreServer, timeout: float) -> None:
         """`timeout` bounds the hand-over, in seconds."""

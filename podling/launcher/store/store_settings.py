@@ -1,4 +1,4 @@
-"""What `podling store` is told, checked: from flags to settings, or an error that says what to do.
+"""Validates the flags of `podling store`: settings, or an error that says what to do.
 
 Pure: no file is read and no address is bound. The checks are etcd's (server/embed, Config.Validate;
 server/config, VerifyBootstrap), and those that keep a member from serving in the clear by mistake.
@@ -106,7 +106,7 @@ def settings(flags: StoreFlags, given: Collection[str]) -> StoreSettings:
     if flags.force_new_cluster:
         raise SettingsError(
             "--force-new-cluster is not a way to start: stop this member and run "
-            "`podling store recover --force-new-cluster DIR`, which tells what it will do first"
+            "`podling store recover --force-new-cluster DIR`, which shows what it will do first"
         )
     name = flags.name.strip()
     if not name or "=" in name or "," in name:
@@ -270,7 +270,7 @@ def _peer_tls(
     checked = _checked("peer-", urls_flag, tls, flags.peer_client_cert_auth, all_urls)
     if checked is not None and not checked.automatic and checked.authority is None:
         raise SettingsError(
-            "--peer-trusted-ca-file is missing: without it, anybody could be a member"
+            "--peer-trusted-ca-file is missing: without it, any client could be a member"
         )
     return checked
 
@@ -359,7 +359,7 @@ def _without_effect(flags: StoreFlags, given: Collection[str]) -> list[str]:
 
 def _warnings(clients: tuple[Url, ...], peers: tuple[Url, ...]) -> list[str]:
     return [
-        f"{who} are served in the clear at {url.text}: whoever can reach it can read and write "
+        f"{who} are served in the clear at {url.text}: anyone who can reach it can read and write "
         "all; use https"
         for who, urls in (("clients", clients), ("members", peers))
         for url in urls
@@ -375,6 +375,6 @@ def _token_warnings(flags: StoreFlags, tls: TlsSettings | None) -> list[str]:
     ):
         return []
     return [
-        "--peer-auto-tls takes everybody for a member who knows --initial-cluster-token, and the "
+        "--peer-auto-tls accepts as a member anyone who knows --initial-cluster-token, and the "
         "one of this cluster is the one that all have who give none: choose one, and keep it secret"
     ]

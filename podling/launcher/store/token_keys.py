@@ -54,7 +54,7 @@ def _private_key(path: Path) -> Any:
         return serialization.load_pem_private_key(data, password=None)
     except TypeError:
         raise TokenKeyError(
-            f"--{FLAG}: priv-key={path} is encrypted, which nobody could be asked to decrypt"
+            f"--{FLAG}: priv-key={path} is encrypted, and a server cannot prompt for a password"
         ) from None
     except (ValueError, UnsupportedAlgorithm):
         raise TokenKeyError(f"--{FLAG}: priv-key={path} is not a private key in PEM form") from None

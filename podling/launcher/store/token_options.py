@@ -80,7 +80,7 @@ def _jwt(options: dict[str, str]) -> JwtOptions:
     elif private_key is None and public_key is None:
         raise SettingsError(
             f"--{FLAG}: the key is missing: priv-key=FILE, or pub-key=FILE for a member at which "
-            "nobody logs in"
+            "no user can log in"
         )
     ttl = flag_values.duration(f"{FLAG}: ttl", options.get("ttl", DEFAULT_TTL))
     if ttl < 1:

@@ -1,4 +1,4 @@
-"""What alarms mean: without space nothing is added, and nobody is said to differ who does not."""
+"""What alarms mean: without space nothing is added, and no member is said to differ who does not."""
 
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.errors import NoSpace

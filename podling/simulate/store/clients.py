@@ -1,7 +1,7 @@
 """Clients of the simulated store: what they ask, by which way, and what they make of the answers.
 
 A request goes to one member over a way that takes time and may lose the answer. What a client is
-told is recorded for the checkers, and compared at once with what was committed.
+answered is recorded for the checkers, and compared at once with what was committed.
 """
 
 import asyncio
@@ -31,11 +31,11 @@ LATENCY = (0.0002, 0.002)
 STEP = 1e-6
 """Seconds between two things that come the same way."""
 ADMINISTRATOR = Login(ROOT)
-"""As whom clients ask that are not told another user."""
+"""The default user of clients."""
 
 
 class Unavailable(Exception):
-    """Nobody listens there: nothing was asked."""
+    """The connection was refused: no request was sent."""
 
 
 class Lost(Exception):
@@ -107,7 +107,7 @@ class Clients:
         read: Callable[[SimulatedServer, Callable[[Any], None]], Awaitable[None]],
         take: Callable[[Any], None],
     ) -> None:
-        """Let `read` run at `member`, and hand what it tells to `take`, in order, until it ends.
+        """Let `read` run at `member`, and hand what it emits to `take`, in order, until it ends.
 
         Raises what it raises, Unavailable or Lost.
         """
@@ -119,13 +119,13 @@ class Clients:
         give = self._giver(ended)
         arrival = 0.0
 
-        def tell(item: Any) -> None:
+        def emit(item: Any) -> None:
             nonlocal arrival
             arrival = max(self.loop.time() + self._latency(), arrival + STEP)
             self.loop.call_at(arrival, take, item)
 
         task = loop.create_task(
-            _serve(server, lambda server: read(server, tell), give), name="follow"
+            _serve(server, lambda server: read(server, emit), give), name="follow"
         )
         member.on_end.append(lambda: give(None, Lost("connection reset")))
         try:
@@ -161,8 +161,8 @@ class Clients:
         return response
 
     def _check(self, request: Any, response: Any) -> None:
-        """What was acknowledged must be there, at the revision that was told; what was read must
-        have been there at that revision, whichever it is."""
+        """What was acknowledged must be there, at the revision that was reported; what was read
+        must have been there at that revision, whichever it is."""
         if response.revision > self._history.revision:
             self._trace.fail(
                 "acknowledged writes are there",
@@ -179,7 +179,7 @@ class Clients:
             there = self._history.at(request.key, response.revision)
             if list(response.kvs) != ([there] if there is not None else []):
                 self._trace.fail(
-                    "reads tell what was committed",
+                    "reads return what was committed",
                     f"{request} was answered {response}, but at that revision there was {there}",
                 )
 

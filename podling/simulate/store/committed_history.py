@@ -1,7 +1,7 @@
 """What was committed, as the first member to apply it saw it: the one truth about a run.
 
 Every other member must apply the same commands at the same indexes, with the same results, and come
-to the same state. What clients were told is compared with it too (`clients`, `watching`).
+to the same state. What clients received is compared with it too (`clients`, `watching`).
 """
 
 from bisect import bisect_right
@@ -34,7 +34,7 @@ class Committed(NamedTuple):
     """One command, when it is applied first."""
 
     who: Identity | None
-    """Who asked for it; None if nobody said."""
+    """The requesting user; None if anonymous."""
     request: Any
     result: Any
     """A StoreError if it was refused."""
@@ -52,10 +52,10 @@ class Follower(Protocol):
 
 
 class CommittedHistory:
-    """Told of every command that any member applies."""
+    """Notified of every command that any member applies."""
 
     def __init__(self, trace: Trace, followers: Sequence[Follower]) -> None:
-        """`followers` are told of every command, in their order."""
+        """`followers` are notified of every command, in their order."""
         self._trace = trace
         self._followers = followers
         self.events: dict[int, tuple[Event, ...]] = {}
@@ -116,7 +116,7 @@ class CommittedHistory:
         self.compare(member, self.position(member), machine)
 
     def restored(self, member: int, machine: StoreStateMachine) -> None:
-        """`member` has replaced its state by that of a snapshot; `settle` tells of which."""
+        """`member` has replaced its state by that of a snapshot; `settle` determines which."""
         self._trace.note("restore", f"{member} revision={machine.store.revision}")
         self._restored[member] = digest(machine)
 

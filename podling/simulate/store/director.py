@@ -1,6 +1,6 @@
 """Carries out the schedule of one run, and says what came of it.
 
-First comes what the schedule says; anything may happen to anybody. Then all has to end well
+First comes what the schedule says; anything may happen to any member. Then all has to end well
 (`settling`). After every callback the invariants are looked at; clients are judged at the end.
 """
 

@@ -9,7 +9,7 @@ from podling.simulate.store.world import Target, World
 
 
 def crash(world: World, member: Target, *, power: bool, after: int = 0) -> None:
-    """Killed, or without power; at once, or after so many more callbacks on its loop."""
+    """Killed, or without power; at once, or after this many more callbacks on its loop."""
     target = world.target(member)
     if target is None or target.loop is None:
         return
@@ -20,7 +20,7 @@ def crash(world: World, member: Target, *, power: bool, after: int = 0) -> None:
 
 
 def cut_power(world: World, member: Target, steps: int) -> None:
-    """The power goes after so many more steps of its disk, in the middle of a write perhaps."""
+    """The power goes after this many more steps of its disk, in the middle of a write perhaps."""
     target = world.target(member)
     if target is not None and not target.down:
         target.disk.cut_after(steps)
@@ -49,8 +49,8 @@ def pause(world: World, member: Target, seconds: float) -> None:
 
 
 def starve(world: World, member: Target, callbacks: int, wait: float, seconds: float) -> None:
-    """For a while it shares its processor with many others: whenever it has run so many callbacks,
-    it waits for so many seconds, and what comes meanwhile queues up."""
+    """For a while it shares its processor with many others: whenever it has run this many
+    callbacks, it waits for this many seconds, and what comes meanwhile queues up."""
     target = world.target(member)
     if target is None or (loop := target.loop) is None:
         return
@@ -78,7 +78,7 @@ def drift(world: World, member: Target, rate: float) -> None:
 
 
 def isolate(world: World, member: Target) -> None:
-    """Cut it off from everybody."""
+    """Isolate it from all peers."""
     target = world.target(member)
     if target is not None:
         world.network.isolate(target.number)
@@ -110,7 +110,7 @@ def trouble(world: World, lost: float, doubled: float, late: float) -> None:
 
 
 def slow_way(world: World, sender: int, receiver: int, most: float) -> None:
-    """Messages on one way take up to so many seconds."""
+    """Messages on one way take up to this many seconds."""
     world.network.delays[sender, receiver] = Delay(0.0, most)
 
 
@@ -120,7 +120,7 @@ def lose_answers(world: World, share: float) -> None:
 
 
 def slow_disk(world: World, member: Target, most: float) -> None:
-    """Each job of its disk takes up to so many seconds."""
+    """Each job of its disk takes up to this many seconds."""
     target = world.target(member)
     if target is not None:
         target.disk.latency = Delay(0.0, most)
@@ -135,7 +135,7 @@ def fail_sync(world: World, member: Target) -> None:
 
 
 def fill_disk(world: World, member: Target, room: int) -> None:
-    """Its disk has room for so many more bytes."""
+    """Its disk has room for this many more bytes."""
     target = world.target(member)
     if target is not None:
         target.disk.capacity = target.disk.used + room
@@ -143,7 +143,7 @@ def fill_disk(world: World, member: Target, room: int) -> None:
 
 
 def empty_disk(world: World, member: Target) -> None:
-    """Somebody has made room."""
+    """Disk space has been freed."""
     target = world.target(member)
     if target is not None:
         target.disk.capacity = None
@@ -169,7 +169,7 @@ def mend(world: World, member: Target) -> None:
 
 
 def transfer(world: World, member: Target) -> None:
-    """The leader is asked to hand over to a member."""
+    """Request a leadership transfer to a member."""
     target, leader = world.target(member), world.target("leader")
     if target is None or leader is None or leader.server is None or leader.loop is None:
         return
@@ -180,7 +180,7 @@ async def _hand_over(store: Store, number: int) -> None:
     try:
         await store.move_leader(number)
     except StoreError:
-        # Nobody promised that it works while everything else goes wrong.
+        # It is allowed to fail while other faults are active.
         return
 
 

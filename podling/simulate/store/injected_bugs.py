@@ -1,6 +1,6 @@
 """Bugs that a simulation must find, each in place of something that works.
 
-They are put in where a member is built, as other collaborators or as subclasses; the store's own
+They are put in where a member is built, as other dependencies or as subclasses; the store's own
 code knows nothing of them. A simulation that finds none of these would prove nothing.
 """
 
@@ -28,7 +28,7 @@ from podling.simulate.store.member import (
 
 
 class _AnswersForPeers(MemoryTransport):
-    """Tells a leader that its followers have what it has only just sent them."""
+    """Reports to a leader that its followers have what it has only just sent them."""
 
     def send(self, messages: Sequence[Message]) -> None:
         super().send(messages)
@@ -40,7 +40,7 @@ class _AnswersForPeers(MemoryTransport):
 
 
 class CommitWithoutQuorum(NoBug):
-    """A leader commits what nobody else has."""
+    """A leader commits what no other member has."""
 
     def transport(self, network: MemoryNetwork, member: int) -> MemoryTransport:
         return _AnswersForPeers(network, member)
@@ -63,7 +63,7 @@ class HideDamage(NoBug):
 
 
 class _GrantsEveryVote(MemoryTransport):
-    """Votes for whoever asks, whoever asked before."""
+    """Grants every vote, even after voting for another candidate."""
 
     def arrived(self, messages: Sequence[Message]) -> None:
         for message in messages:
@@ -101,7 +101,7 @@ class _ForgetsRenewals(SimulatedStore):
         *,
         user: Identity | None = None,
     ) -> rq.LeaseKeepAliveResponse:
-        """Promise another time-to-live, and tell nobody."""
+        """Promise another time-to-live, without replicating it."""
         lease = self._machine.leases.get(request.id)
         ttl = 0 if lease is None else lease.ttl
         return rq.LeaseKeepAliveResponse(self.revision, request.id, ttl)
@@ -128,7 +128,7 @@ class _ServeThePastServer(SimulatedServer):
 
 
 class ServeThePast(NoBug):
-    """A member that has just started tells clients what it knew before."""
+    """A member that has just started serves stale data."""
 
     server_type = _ServeThePastServer
 
@@ -146,7 +146,7 @@ class _WatchGapServer(SimulatedServer):
 
 
 class WatchGap(NoBug):
-    """A watch is not told what a member learned from a snapshot."""
+    """A watch is not sent what a member learned from a snapshot."""
 
     server_type = _WatchGapServer
 

@@ -131,7 +131,7 @@ class Member:
         self.server: SimulatedServer | None = None
         """None until it has begun to start."""
         self.started = False
-        """Whether it has started, and can be told to stop."""
+        """Whether it has started, and can be stopped."""
         self.up = False
         """Whether it serves clients."""
         self.removed = False
@@ -256,7 +256,7 @@ class Member:
             self._dependencies.trace.fail(
                 "members do not end by themselves", f"{self.name}: {text}"
             )
-        # At the next turn, so that whoever tells may return.
+        # At the next turn, so that the caller may return.
         loop.call_soon(self.end)
 
     def _may_end_by(self, error: BaseException) -> bool:
@@ -267,7 +267,7 @@ class Member:
         return self.removed or (isinstance(error, OSError) and self.disk_failed)
 
     async def _publish(self, replica: Replica) -> None:
-        """Tell the others its name, as whoever runs a member does."""
+        """Publish its name, as a real member's process does."""
         while True:
             try:
                 await replica.publish(self.name, ())

@@ -1,7 +1,7 @@
 """What users may rely on, and what may be relied on about users.
 
 Nothing is written by who may not, as of the moment at which it is applied. Nothing is read by who
-could not have read it at any moment since the client asked: a change that was committed before
+could not have read it at any moment since the request began: a change that was committed before
 counts at every member, however late it hears of it.
 """
 
@@ -37,7 +37,7 @@ class PermissionInvariants:
             who = Login(command.who.user) if command.who is not None else Login("")
             allowed = now.is_root(who.user) if needs is None else now.allows(who, needs)
             if not allowed and not command.refused:
-                self._fail("nobody does what he may not", who, request, [now])
+                self._fail("permissions are enforced", who, request, [now])
             if allowed and isinstance(command.result, PermissionDenied):
                 self._fail("who may do it is not refused", who, request, [now])
         if is_change and not command.refused:
@@ -45,14 +45,14 @@ class PermissionInvariants:
             self._states.append(now.changed(request))
 
     def served(self, who: Login, request: Any, since: int) -> None:
-        """`who` has been answered; `since` is `changes` when it asked."""
+        """`who` has been answered; `since` is `changes` when the request began."""
         needs = needs_of(request)
         states = self._states[0 if may_be_stale(request) else since :]
         if needs is not None and not any(state.allows(who, needs) for state in states):
-            self._fail("nobody does what he may not", who, request, states)
+            self._fail("permissions are enforced", who, request, states)
 
     def denied(self, who: Login, request: Any, since: int) -> None:
-        """`who` has been told that it may not."""
+        """`who` has been denied permission."""
         needs, states = needs_of(request), self._states[since:]
         if needs is None or may_be_stale(request):
             return

@@ -27,7 +27,7 @@ class Password(NamedTuple):
 
     hashed: bytes
     generation: int
-    """Tells it from every other that the user ever had."""
+    """Distinguishes it from every other that the user ever had."""
 
 
 class Login(NamedTuple):

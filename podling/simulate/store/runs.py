@@ -10,7 +10,7 @@ from podling.simulate.store.schedule import Schedule
 
 
 def run(schedule: Schedule, plant: NoBug | None = None) -> Outcome:
-    """Carry a schedule out, with an injected bug if asked for."""
+    """Carry a schedule out, with an injected bug if requested."""
     with quiet():
         return Director(schedule, plant).run()
 

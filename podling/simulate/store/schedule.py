@@ -46,7 +46,7 @@ class Settings:
     corrupt_check_interval: float = 0.0
     """How often the members compare their keys; 0: never."""
     drift: tuple[float, ...] = ()
-    """How fast the clock of each member runs, as a multiple of true time; 1 if not told."""
+    """How fast the clock of each member runs, as a multiple of true time; 1 by default."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """How every run has to end: without faults, soon all is well again.
 
-Writes work at every member, all have the same state, every watch has been told everything.
+Writes work at every member, all have the same state, every watch has been sent everything.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ ATTEMPTS = 100
 
 
 async def settle(world: World) -> None:
-    """Take every fault away, start everybody, and wait until all is well."""
+    """Take every fault away, start all members, and wait until all is well."""
     world.trace.note("settle")
     end_faults(world)
     await _until(world, _all_started, "all have started")
@@ -29,9 +29,9 @@ async def settle(world: World) -> None:
     for member in world.present():
         if member.server is not None:
             world.history.compare(member.number, world.history.last, member.server.machine)
-    await _until(world, _all_told, "every watch has been told everything")
+    await _until(world, _all_sent, "every watch has been told everything")
     await _until(
-        world, lambda world: not world.leases.alive, "leases that nobody renews have expired"
+        world, lambda world: not world.leases.alive, "leases that are not renewed have expired"
     )
 
 

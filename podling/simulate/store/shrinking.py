@@ -16,7 +16,7 @@ Run = Callable[[Schedule], Outcome]
 
 
 def shrink(failed: Outcome, run: Run, *, attempts: int = 400) -> Outcome:
-    """The outcome of the shortest schedule found in so many runs that fails as `failed` did."""
+    """The outcome of the shortest schedule found in this many runs that fails as `failed` did."""
     if failed.violation is None:
         raise ValueError("there is nothing to shrink: the run did not fail")
     search = _Search(failed, failed.violation.invariant, run, attempts)
@@ -45,7 +45,7 @@ class _Search:
             self._try(before)
 
     def without_pieces(self, size: int) -> bool:
-        """Leave out pieces of so many events, one after another; whether any could go."""
+        """Leave out pieces of this many events, one after another; whether any could go."""
         shorter = False
         start = 0
         while start < len(self.best.schedule.events):

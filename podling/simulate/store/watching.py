@@ -1,4 +1,4 @@
-"""A client that watches, and notices when it is not told something, or told it twice or falsely."""
+"""A client that watches, and detects missing, duplicate and wrong events."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -40,7 +40,7 @@ class Watching:
         self.name = name
         self._span = span
         self._next = start
-        """The first revision of which it has not been told everything; 0: not known yet."""
+        """The first revision of which it has not been sent everything; 0: not known yet."""
         self._clients = clients
         self._history = history
         self._trace = trace
@@ -48,7 +48,7 @@ class Watching:
 
     @property
     def is_complete(self) -> bool:
-        """Whether it has been told everything that was committed."""
+        """Whether it has been sent everything that was committed."""
         return self._next > 0 and not self._expected(self._history.revision)
 
     async def run(self, members: Sequence[Member], member: Member) -> None:
@@ -57,7 +57,7 @@ class Watching:
             attempt = self._attempt
             try:
                 await self._clients.follow(
-                    member, lambda server, tell: self._read(server, tell), self._receiver(attempt)
+                    member, lambda server, emit: self._read(server, emit), self._receiver(attempt)
                 )
             except (Unavailable, Lost, errors.StoreError) as error:
                 self._trace.note("watch-lost", f"{self.name} at {member.name}: {error!r}")
@@ -65,7 +65,7 @@ class Watching:
             member = members[member.number % len(members)]
             await asyncio.sleep(RETRY)
 
-    async def _read(self, server: SimulatedServer, tell: Callable[[WatchResponse], None]) -> None:
+    async def _read(self, server: SimulatedServer, emit: Callable[[WatchResponse], None]) -> None:
         """On the member's loop: hand over every response until the stream ends."""
         user = await identify(server, ADMINISTRATOR)
         stream = server.store.watch_stream()
@@ -74,7 +74,7 @@ class Watching:
             stream.create(request, user=user)
             while True:
                 response = await stream.next()
-                tell(response)
+                emit(response)
                 if response.canceled:
                     return
         finally:
@@ -93,7 +93,7 @@ class Watching:
             self._next = self._next or response.revision + 1
         elif response.compact_revision:
             if response.compact_revision <= self._next:
-                self._fail(f"cancelled as compacted, but {self._next} is to be had", response)
+                self._fail(f"cancelled as compacted, but {self._next} is available", response)
             self._next = response.compact_revision
         elif response.events:
             self._compare(response)
@@ -101,9 +101,9 @@ class Watching:
     def _compare(self, response: WatchResponse) -> None:
         last = response.events[-1].kv.mod_revision
         expected = self._expected(last)
-        told = [(event.kv, event.deleted) for event in response.events]
-        if told != [(event.kv, event.deleted) for event in expected]:
-            self._fail(f"told {told}, but there was {expected}", response)
+        received = [(event.kv, event.deleted) for event in response.events]
+        if received != [(event.kv, event.deleted) for event in expected]:
+            self._fail(f"received {received}, but there was {expected}", response)
         self._next = max(self._next, last + 1)
 
     def _expected(self, last: int) -> list[Event]:

@@ -14,7 +14,7 @@ EVERYTHING = (b"\0", b"\0")
 def put(
     world: World, member: Target, key: str, value: str, user: str = ROOT, size: int = 0
 ) -> None:
-    """The value is made so many bytes long at least."""
+    """The value is made this many bytes long at least."""
     _ask(world, member, rq.PutRequest(key.encode(), value.ljust(size, ".").encode()), user)
 
 
@@ -37,7 +37,7 @@ def delete(world: World, member: Target, key: str, user: str = ROOT) -> None:
 
 
 def swap(world: World, member: Target, key: str, value: str) -> None:
-    """Read a key, then set it if nobody else has meanwhile; the write may wait for a heartbeat."""
+    """Read a key, then set it if it is still unchanged; the write may wait for a heartbeat."""
     target = world.target(member)
     if target is None:
         return

@@ -84,7 +84,7 @@ class World:
         return random.Random(f"{self.schedule.seed}/{purpose}")
 
     def target(self, name: Target) -> Member | None:
-        """A member by number, or `leader`: whoever leads in the newest term."""
+        """A member by number, or `leader`: the leader of the newest term."""
         if name != "leader":
             return self.members.get(int(name))
         leading = [
@@ -96,7 +96,7 @@ class World:
         return self.members[max(leading)[1]] if leading else None
 
     def later(self, seconds: float, action: Callable[[], None]) -> None:
-        """Do something after so many seconds of true time."""
+        """Do something after this many seconds of true time."""
         self.loop.call_later(seconds, action)
 
     def spawn(self, work: Coroutine[Any, Any, object], name: str) -> None:
@@ -113,7 +113,7 @@ class World:
         return f"client-{self._names}"
 
     def present(self) -> list[Member]:
-        """Who belongs to the cluster now, as far as anybody has told."""
+        """The current members, according to the newest report of any of them."""
         return [self.members[number] for number in sorted(self.membership().members)]
 
     def membership(self) -> Membership:
@@ -124,7 +124,7 @@ class World:
         return self._learned
 
     def learn(self, membership: Membership) -> None:
-        """A member has told this; all who know of it may be down before long."""
+        """A member has reported this; all who know of it may be down before long."""
         self._learned = max(self._learned, membership, key=lambda each: each.version)
 
     def _client_died(self, name: str, error: BaseException) -> None:

@@ -52,7 +52,7 @@ class _Reader:
         self._at = 0
 
     def each(self, count: int) -> Iterator[str]:
-        """So many texts. One by one, since a damaged count may be any number."""
+        """Read that number of strings. One by one, since a damaged count may be any number."""
         return (self.take(str)[0] for _ in range(count))
 
     def take(self, *kinds: type) -> list[Any]:

@@ -4,8 +4,8 @@ Every change raises the auth revision. A request carries the revision at which i
 established; one that is older when its turn comes is refused, because what it was allowed then may
 not be what it is allowed now.
 
-Whoever has the role `root` may do everything. The user `root` must have it before
-authentication can be enabled, and keeps it until it is disabled; so there is always somebody who
+A user with the role `root` may do everything. The user `root` must have it before
+authentication can be enabled, and keeps it until it is disabled; so there is always a user who
 can disable it.
 """
 
@@ -51,7 +51,7 @@ class AuthStore:
         self.users: dict[str, User] = {}
         self.roles: dict[str, Role] = {}
         self._granted: dict[str, tuple[KeyRanges, KeyRanges]] = {}
-        """(what may be read, what may be written) of users that have asked."""
+        """(what may be read, what may be written) of users that have made requests."""
         self._changes: dict[type, Callable[[Any], None]] = {
             rq.AuthEnableRequest: self._enable,
             rq.AuthDisableRequest: self._disable,
@@ -104,7 +104,7 @@ class AuthStore:
     # Checks. All of them pass while authentication is not enabled.
 
     def check_authenticated(self, who: Identity | None) -> None:
-        """Somebody must ask, whoever it is. Raises UserEmpty."""
+        """Require an authenticated user. Raises UserEmpty."""
         if self.enabled and (who is None or not who.user):
             raise errors.UserEmpty
 

@@ -1,8 +1,8 @@
 """What a request needs (etcd: server/etcdserver/apply/apply_auth.go).
 
-Asked before a request is carried out: by the member that is asked for reads, by every member alike
+Checked before a request is carried out: by the receiving member for reads, by every member alike
 for what is replicated. A transaction needs everything that its compares and both its branches
-name, whichever is taken, so that its refusal tells nothing about keys that may not be read.
+name, whichever is taken, so that its refusal reveals nothing about keys that may not be read.
 """
 
 from collections.abc import Collection
@@ -59,7 +59,7 @@ def check_lease_writable(
 def check_lease_readable(
     auth: AuthStore, leases: Leases, who: Identity | None, lease_id: int
 ) -> None:
-    """Only who may read all keys of a lease is told which they are. Raises as above."""
+    """Listing a lease's keys requires permission to read all of them. Raises as above."""
     auth.check_authenticated(who)
     for key in _keys(auth, leases, who, lease_id):
         auth.check_read(who, key)

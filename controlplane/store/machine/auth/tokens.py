@@ -2,7 +2,7 @@
 
 A token is `secret.index`. The member that checked the password draws the secret; only its hash is
 replicated, so that no file holds anything to log in with. `index` is that of the log entry from
-which on members know the token: one that is asked for a later one is behind, and has to catch up
+which on members know the token: one that is shown a later one is behind, and has to catch up
 first. When a token ends is not replicated: each member counts from when it saw it last. Tokens are
 in no snapshot, and a member that restarts knows none: those that its log gives out once more may
 have ended long ago. A client whose token is not known logs in again.
@@ -72,7 +72,7 @@ class Tokens:
             del self._known[token_hash]
 
     def forget_user(self, user: str) -> None:
-        """Whoever logged in as `user` must log in again."""
+        """Invalidate all tokens of `user`."""
         self._known = {each: known for each, known in self._known.items() if known[0] != user}
 
     def clear(self) -> None:
