@@ -30,29 +30,29 @@ class Component(Protocol):
         """Return when it serves; raise if it never will."""
 
     async def stop(self) -> None:
-        """Give everything back: tasks, sockets, files. Called once, also after a failed start."""
+        """Release all resources: tasks, sockets, files. Called once, also after a failed start."""
 
 
-class Stop:
-    """Asks the process to end, and remembers why: a signal, or the death of something vital."""
+class Shutdown:
+    """A request to end the process, with its cause: a signal, or the failure of a vital task."""
 
     def __init__(self) -> None:
-        self._asked = asyncio.Event()
+        self._requested = asyncio.Event()
         self.failure: BaseException | None = None
 
-    def ask(self) -> None:
-        """End in good order, with exit code 0."""
-        self._asked.set()
+    def request(self) -> None:
+        """Shut down gracefully, with exit code 0."""
+        self._requested.set()
 
     def fail(self, name: str, error: BaseException) -> None:
         """End because `name` died; fits `TaskSet(on_death=...)`. Only the first cause is kept."""
         if self.failure is None:
             log.error("stopping because %s died", name)
             self.failure = error
-        self._asked.set()
+        self._requested.set()
 
-    async def asked(self) -> None:
-        await self._asked.wait()
+    async def wait(self) -> None:
+        await self._requested.wait()
 
 
 def run_process(main: Coroutine[Any, Any, int]) -> int:
@@ -72,7 +72,7 @@ def allow_many_files() -> None:
 
 
 async def run(
-    components: Sequence[Component], stop: Stop, expected: tuple[type[Exception], ...] = ()
+    components: Sequence[Component], stop: Shutdown, expected: tuple[type[Exception], ...] = ()
 ) -> int:
     """Run `components` until a signal or `stop`; return the process's exit code (0 or 1).
 
@@ -81,18 +81,20 @@ async def run(
     """
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop.ask)
+        loop.add_signal_handler(number, stop.request)
     started: list[Component] = []
     try:
         for component in components:
             started.append(component)
             await component.start()
         log.info("started: %s", ", ".join(component.name for component in started))
-        await stop.asked()
+        await stop.wait()
         log.info("stopping")
     except Exception as error:
         actionable = isinstance(error, (OSError, *expected)) and str(error)
-        log.error("%s did not start: %s", started[-1].name, error, exc_info=None if actionable else error)
+        log.error(
+            "%s did not start: %s", started[-1].name, error, exc_info=None if actionable else error
+        )
         stop.failure = error
     finally:
         await _stop_all(started)

@@ -31,7 +31,7 @@ class LoopLag:
         *,
         namespace: str = METRICS_NAMESPACE,
     ) -> None:
-        """`namespace` begins the metric's name, to distinguish processes that are scraped as one."""
+        """`namespace` prefixes the metric, to distinguish processes that are scraped as one."""
         self._interval = interval
         self._lag = Histogram(
             "event_loop_lag_seconds",

@@ -53,4 +53,6 @@ class SystemdNotifier:
                 notice.connect(name)
                 notice.sendall(text.encode())
         except OSError as error:
-            log.warning("the service manager at %s could not be notified of %s: %s", name, text, error)
+            log.warning(
+                "the service manager at %s could not be notified of %s: %s", name, text, error
+            )

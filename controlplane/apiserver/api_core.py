@@ -79,14 +79,14 @@ from podling.controlplane.apiserver.server_leases.endpoint_reconciler import (
     Concerns,
     EndpointReconciler,
     Plan,
-    Told,
+    PublishedKind,
 )
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import OwnLease
 from podling.controlplane.apiserver.service_claims.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
 from podling.controlplane.apiserver.service_claims.service_addresses import (
-    Claims,
+    AddressClaims,
     ServiceAddresses,
     ServiceRange,
 )
@@ -125,7 +125,7 @@ from podling.kube.objects import errors
 
 RETRY_FIRST, RETRY_CAP = 0.01, 0.2
 """Seconds between attempts to read the store, or to make the first objects."""
-ANNOUNCE_FIRST, ANNOUNCE_CAP = 0.1, 2.0
+RENEW_FIRST, RENEW_CAP = 0.1, 2.0
 """Seconds between attempts to renew the server's lease, of which each may cost the store one."""
 
 
@@ -134,16 +134,18 @@ class ApiCore:
 
     name = "apiserver"
 
-    def __init__(self, config: ApiCoreConfig, storage: Storage, world: ApiCoreDependencies) -> None:
+    def __init__(
+        self, config: ApiCoreConfig, storage: Storage, dependencies: ApiCoreDependencies
+    ) -> None:
         self._config = config
-        self._world = world
+        self._dependencies = dependencies
         self._storage = storage
-        self._tasks = TaskSet(self.name, world.on_death)
+        self._tasks = TaskSet(self.name, dependencies.on_death)
         self._stopping = False
-        self.heavy = world.heavy
+        self.heavy = dependencies.heavy
         self.catalogue = Catalogue(built_in(StrategyConfig(config.allow_loopback_endpoints)))
         self.cache = WatchCache(
-            storage, self.catalogue, config.watch_cache, self._backoff(), world.on_death
+            storage, self.catalogue, config.watch_cache, self._backoff(), dependencies.on_death
         )
         self.access = AccessControl(self._catch_up)
         self.access.follow(self.cache, self.catalogue)
@@ -152,42 +154,35 @@ class ApiCore:
             config.authentication,
             self._cached,
             self._catch_up,
-            world.clock,
-            world.ids,
+            dependencies.clock,
+            dependencies.ids,
         )
         self.registry = self._registry()
         self._webhooks = WebhookClient(self._cluster_ip)
-        self._definitions = DefinitionController(
-            DefinitionDependencies(
-                self.registry,
-                storage,
-                self.cache,
-                self.catalogue,
-                bootstrap.USER,
-                self._webhooks.ask,
-                world.ids,
-                self.heavy,
-                self._backoff,
-                world.on_death,
-            )
-        )
+        self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy)
-        self.watches = WatchStreams(self.cache, self.lists, world.rng, config.watch_buffer_bytes)
+        self.watches = WatchStreams(
+            self.cache, self.lists, dependencies.rng, config.watch_buffer_bytes
+        )
         self.in_flight = InFlight(config.in_flight)
-        self.metrics = ApiMetrics(world.metrics)
+        self.metrics = ApiMetrics(dependencies.metrics)
         self.handler = self._handler()
-        new = NewObjects(storage, self.lists.refresh, world.clock, world.ids, bootstrap.USER)
+        new = NewObjects(
+            storage, self.lists.refresh, dependencies.clock, dependencies.ids, bootstrap.USER
+        )
         self._bootstrap = Bootstrap(
             self.registry,
             self.catalogue,
-            lambda *where: self._remembered(*where) is not None,
+            lambda *where: self._lookup_cached(*where) is not None,
             new,
             self._first_objects(),
             self._default_policy(new).ensure,
             self._backoff(),
             interval=config.bootstrap_seconds,
         )
-        self._announcer = self._announce(config.advertised) if config.advertised else None
+        self._endpoint_reconciler = (
+            self._new_endpoint_reconciler(config.advertised) if config.advertised else None
+        )
 
     async def start(self) -> None:
         """Return at once: the store may need others to start before it has a quorum."""
@@ -211,8 +206,8 @@ class ApiCore:
     async def withdraw(self) -> None:
         """Stop being ready, and leave the endpoints of the Service `kubernetes`."""
         self._stopping = True
-        if self._announcer is not None:
-            await self._announcer.stop()
+        if self._endpoint_reconciler is not None:
+            await self._endpoint_reconciler.stop()
 
     async def stop(self) -> None:
         self.end_watches()
@@ -231,7 +226,9 @@ class ApiCore:
             "etcd": self.cache.lost,
             "watch-cache": "" if loaded else "the store has not been read yet",
             "bootstrap": "" if self._bootstrap.done.is_set() else "the first objects are not there",
-            "announcement": "" if self._announced() else "not in the endpoints of kubernetes yet",
+            "endpoint-reconciler": ""
+            if self._is_published()
+            else "not in the endpoints of kubernetes yet",
             "shutdown": "the server is stopping" if self._stopping else "",
         }
 
@@ -239,15 +236,15 @@ class ApiCore:
         """Wait until everything that a new cluster begins with is there."""
         await self.cache.loaded.wait()
         await self._bootstrap.done.wait()
-        if self._announcer is not None:
-            await self._announcer.tried.wait()
+        if self._endpoint_reconciler is not None:
+            await self._endpoint_reconciler.tried.wait()
 
     async def _begin(self) -> None:
         await self.cache.loaded.wait()
         self._tasks.spawn(self._bootstrap.run(), name="bootstrap")
         await self._bootstrap.done.wait()
-        if self._announcer is not None and not self._stopping:
-            await self._announcer.start()
+        if self._endpoint_reconciler is not None and not self._stopping:
+            await self._endpoint_reconciler.start()
 
     async def _catch_up(self) -> None:
         """Wait for the default policy, and until the cache is as new as the store."""
@@ -259,14 +256,14 @@ class ApiCore:
             raise errors.ServiceUnavailable(text, retry_after=1) from None
         await self.lists.refresh()
 
-    def _announced(self) -> bool:
-        return self._announcer is None or self._announcer.tried.is_set()
+    def _is_published(self) -> bool:
+        return self._endpoint_reconciler is None or self._endpoint_reconciler.tried.is_set()
 
-    def _announce(self, own: Endpoint) -> EndpointReconciler:
+    def _new_endpoint_reconciler(self, own: Endpoint) -> EndpointReconciler:
         timings, storage = self._config.server_lease, self._storage
-        lease = OwnLease(own, self._world.ids(), timings.length, storage)
-        told = [
-            self._told(kind, how.concerns, how.plan)
+        lease = OwnLease(own, self._dependencies.ids(), timings.length, storage)
+        published = [
+            self._published(kind, how.concerns, how.plan)
             for kind, how in ((ENDPOINT_SLICE, slice_plan), (ENDPOINTS, endpoints_plan))
         ]
         pods = []
@@ -274,33 +271,42 @@ class ApiCore:
             plan = component_pods.planner(components)
             pods = [
                 replace(
-                    self._told(POD, component_pods.concerns, plan),
+                    self._published(POD, component_pods.concerns, plan),
                     namespace=component_pods.NAMESPACE,
                     status=True,
                 )
             ]
-        backoff = Backoff(ANNOUNCE_FIRST, ANNOUNCE_CAP, self._world.rng)
+        backoff = Backoff(RENEW_FIRST, RENEW_CAP, self._dependencies.rng)
         return EndpointReconciler(
-            lease, timings, storage, self.cache, told, pods, backoff, self._world.on_death
+            lease,
+            timings,
+            storage,
+            self.cache,
+            published,
+            pods,
+            backoff,
+            self._dependencies.on_death,
         )
 
-    def _told(self, kind: Kind, concerns: Concerns, plan: Plan) -> Told:
+    def _published(self, kind: Kind, concerns: Concerns, plan: Plan) -> PublishedKind:
         call = partial(self.registry.call, bootstrap.USER)
-        return Told(self.registry, self.cache, self.catalogue.of(kind), call, concerns, plan)
+        return PublishedKind(
+            self.registry, self.cache, self.catalogue.of(kind), call, concerns, plan
+        )
 
     def _backoff(self) -> Backoff:
-        return Backoff(RETRY_FIRST, RETRY_CAP, self._world.rng)
+        return Backoff(RETRY_FIRST, RETRY_CAP, self._dependencies.rng)
 
     def _registry(self) -> Registry:
-        config, world, storage = self._config, self._world, self._storage
+        config, dependencies, storage = self._config, self._dependencies, self._storage
         self._range = ServiceRange(ipaddress.ip_network(config.service_range))
-        self._claims = Claims(storage, world.clock, world.ids)
-        self._node_ports = NodePorts(storage, world.rng)
+        self._claims = AddressClaims(storage, dependencies.clock, dependencies.ids)
+        self._node_ports = NodePorts(storage, dependencies.rng)
         plugins: dict[str, AdmissionPlugin] = {
             "NodeRestriction": NodeRestriction(self.access, self.cache, self.catalogue),
             "NamespaceLifecycle": NamespaceLifecycle(self._existing(NAMESPACE)),
             "LimitRanger": LimitRanger(self._existing(LIMIT_RANGE)),
-            "ServiceAccount": ServiceAccount(self._existing(SERVICE_ACCOUNT), world.rng),
+            "ServiceAccount": ServiceAccount(self._existing(SERVICE_ACCOUNT), dependencies.rng),
             "Priority": Priority(self._existing(PRIORITY_CLASS)),
             "DefaultTolerationSeconds": DefaultTolerationSeconds(
                 config.not_ready_toleration_seconds, config.unreachable_toleration_seconds
@@ -325,15 +331,15 @@ class ApiCore:
                     self.cache,
                     storage,
                     self.catalogue.of(RESOURCE_QUOTA),
-                    world.clock,
+                    dependencies.clock,
                     enabled="ResourceQuota" not in config.disabled_plugins,
                 ),
                 hooks={SERVICE: self._service_hooks()},
                 lease_for=EventLeases(storage, config.event_ttl_seconds),
-                remembered=self._remembered,
-                clock=world.clock,
-                ids=world.ids,
-                rng=world.rng,
+                cached=self._lookup_cached,
+                clock=dependencies.clock,
+                ids=dependencies.ids,
+                rng=dependencies.rng,
                 heavy=self.heavy,
             )
         )
@@ -364,7 +370,7 @@ class ApiCore:
             bootstrap.service_network(self._config.service_range),
         ]
 
-    def _remembered(self, resource: Resource, namespace: str, name: str) -> KeyValue | None:
+    def _lookup_cached(self, resource: Resource, namespace: str, name: str) -> KeyValue | None:
         # The cache does not know the lease that an Event dies with.
         if resource.kind == EVENT or not self.cache.loaded.is_set():
             return None
@@ -372,13 +378,31 @@ class ApiCore:
         return None if entry is None else entry.key_value()
 
     def _service_hooks(self) -> Hooks:
-        addresses = ServiceAddresses(self._claims, self._range, self._world.rng)
+        addresses = ServiceAddresses(self._claims, self._range, self._dependencies.rng)
         return Hooks(addresses, ServiceNodePorts(self._node_ports))
 
+    def _definition_controller(self) -> DefinitionController:
+        return DefinitionController(
+            DefinitionDependencies(
+                self.registry,
+                self._storage,
+                self.cache,
+                self.catalogue,
+                bootstrap.USER,
+                self._webhooks.call_webhook,
+                self._dependencies.ids,
+                self.heavy,
+                self._backoff,
+                self._dependencies.on_death,
+            )
+        )
+
     def _handler(self) -> RequestHandler:
-        world = self._world
-        nodes, node_kind = world.node_logs, self.catalogue.of(NODE)
-        objects = RestObjects(self.registry, self.lists, self.watches, world.clock, self.heavy)
+        dependencies = self._dependencies
+        nodes, node_kind = dependencies.node_logs, self.catalogue.of(NODE)
+        objects = RestObjects(
+            self.registry, self.lists, self.watches, dependencies.clock, self.heavy
+        )
         documents = RestDocuments(
             Discovery(self.catalogue),
             OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load),
@@ -390,7 +414,7 @@ class ApiCore:
             documents,
             self.checks,
             self._metrics_text,
-            world.store,
+            dependencies.store,
             self._config.podling_version,
         )
         logs = RestLogs(self.registry, nodes, node_kind)
@@ -398,7 +422,7 @@ class ApiCore:
             **Reviews(self.access).answers,
             TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
         }
-        components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), world.clock)
+        components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
         handlers = {
             COMPONENT_STATUS: components.handle,
             **{kind: creation(objects, answer) for kind, answer in answers.items()},
@@ -415,7 +439,9 @@ class ApiCore:
                 objects,
                 logs,
                 RestStreams(self.registry, nodes, node_kind),
-                RestProxy(self.registry, self.lists, self.catalogue, nodes, world.rng, self.heavy),
+                RestProxy(
+                    self.registry, self.lists, self.catalogue, nodes, dependencies.rng, self.heavy
+                ),
                 TokenRequests(
                     self.registry, self._cached, self.catalogue, self.authentication.tokens
                 ),
@@ -423,7 +449,7 @@ class ApiCore:
             ),
             handlers,
             paths,
-            Responses(self.heavy, world.ids, self.metrics.observe),
+            Responses(self.heavy, dependencies.ids, self.metrics.observe),
         )
 
     def _metrics_text(self) -> bytes:
@@ -434,7 +460,7 @@ class ApiCore:
         return self.metrics.text()
 
     def _cluster_ip(self, namespace: str, name: str) -> str:
-        found = self._remembered(self.catalogue.of(SERVICE), namespace, name)
+        found = self._lookup_cached(self.catalogue.of(SERVICE), namespace, name)
         if found is None:
             return ""
         address: str = encoded.load(SERVICE, found)["spec"].get("clusterIP", "")

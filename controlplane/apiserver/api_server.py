@@ -53,24 +53,24 @@ class ApiServer:
     name = "apiserver"
 
     def __init__(
-        self, config: ApiServerConfig, storage: Storage, surroundings: ApiServerDependencies
+        self, config: ApiServerConfig, storage: Storage, dependencies: ApiServerDependencies
     ) -> None:
         self._logs = KubeletLogs(config.kubelet_client)
         world = ApiCoreDependencies(
-            surroundings.clock,
-            surroundings.ids,
-            surroundings.rng,
-            surroundings.metrics,
+            dependencies.clock,
+            dependencies.ids,
+            dependencies.rng,
+            dependencies.metrics,
             self._logs,
-            surroundings.on_death,
-            surroundings.store,
+            dependencies.on_death,
+            dependencies.store,
         )
         self.core = ApiCore(config.core, storage, world)
         self.http = HttpServer(
             config.http,
             self.core.handler.handle,
             self.core.authentication.callers.request,
-            surroundings.on_death,
+            dependencies.on_death,
         )
 
     async def start(self) -> None:

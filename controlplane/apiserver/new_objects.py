@@ -71,7 +71,7 @@ class NewObjects:
     def _put(self, resource: Resource, obj: Object) -> Put:
         now = self._clock()
         obj |= {"apiVersion": resource.kind.api_version, "kind": resource.kind.kind}
-        object_meta.begin(obj, uid=self._ids(), now=now)
+        object_meta.init_metadata(obj, uid=self._ids(), now=now)
         resource.strategy.default(obj)
         resource.strategy.prepare_create(obj, WriteContext(now, self._user))
         time = timestamps.format_time(now)

@@ -48,7 +48,7 @@ class WebhookClient:
             await self._session.close()
             self._session = None
 
-    def ask(self, config: Mapping[str, Any], review: Object) -> Any:
+    def call_webhook(self, config: Mapping[str, Any], review: Object) -> Any:
         """The webhook's answer; for threads, which wait for it. `config` is a `clientConfig`.
 
         Raises WebhookError.

@@ -1,4 +1,4 @@
-"""The public interface of the core: events in, `Ready` out (the package's docstring has the loop)."""
+"""The core's interface: events in, `Ready` out (the package's docstring has the loop)."""
 
 from collections import deque
 from collections.abc import Sequence

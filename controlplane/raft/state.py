@@ -148,7 +148,7 @@ class Raft:
         be needed to decide that. Nor may it be after a crash: the client that added it may have had
         no response, and finds it among the members then. No member can be elected without this
         member's vote, and no member gets that without the entry, so it cannot be overwritten,
-        whoever leads now.
+        whichever member leads now.
         """
         index = self.log.configurations.decided_by(self.id)
         if index <= self.log.stable and self.log.commit_to(index):

@@ -48,7 +48,7 @@ def _loop_time() -> float:
 
 
 class StoreServer:
-    """A component. A simulation derives its own, to look on and to plant bugs."""
+    """A component. A simulation derives its own, to observe it and to inject bugs."""
 
     machine_type: ClassVar[type[StoreStateMachine]] = StoreStateMachine
     store_type: ClassVar[type[Store]] = Store

@@ -28,7 +28,7 @@ def simulate() -> None:
 @click.option("--steps", type=click.IntRange(0), default=200, show_default=True, help="Events.")
 @click.option("--seeds", type=click.IntRange(1), default=1, help="Run so many, from --seed on.")
 @click.option("--trace", is_flag=True, help="Print everything that happens, a line each.")
-@click.option("--plant", type=click.Choice(list(BUGS)), help="Plant a bug, to see it found.")
+@click.option("--inject", type=click.Choice(list(BUGS)), help="Inject a bug, to see it found.")
 @click.option("--shrink/--no-shrink", "shrinking", default=True, help="Make what fails short.")
 @click.option(
     "--schedule",
@@ -48,7 +48,7 @@ def store(  # noqa: PLR0913 - one for each option
     steps: int,
     seeds: int,
     trace: bool,
-    plant: str | None,
+    inject: str | None,
     shrinking: bool,
     replayed: Path | None,
     save: Path | None,
@@ -58,7 +58,7 @@ def store(  # noqa: PLR0913 - one for each option
     Checks all the time what Raft and etcd promise, and at the end whether what clients saw is
     linearizable. The same seed and steps give the same run, to the byte of its trace.
     """
-    bug = BUGS[plant] if plant is not None else None
+    bug = BUGS[inject] if inject is not None else None
     for schedule in _schedules(seed, steps, seeds, replayed):
         click.echo(f"seed {schedule.seed}, {len(schedule.events)} events")
         outcome = run(schedule, bug)
@@ -84,10 +84,10 @@ def store(  # noqa: PLR0913 - one for each option
 )
 @click.option("--trace", is_flag=True, help="Print every write and every fault, a line each.")
 @click.option(
-    "--plant", type=click.Choice(list(cluster_bugs.BUGS)), help="Inject a bug, to see it found."
+    "--inject", type=click.Choice(list(cluster_bugs.BUGS)), help="Inject a bug, to see it found."
 )
 def cluster(
-    seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, plant: str | None
+    seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, inject: str | None
 ) -> None:
     """Scheduler and controllers that are killed at their writes, lose responses, and lag behind.
 
@@ -97,14 +97,14 @@ def cluster(
     killed: Counter[str] = Counter()
     for number in _seeds(seed, seeds):
         for name in names or SCENARIOS:
-            outcome = cluster_runs.run(SCENARIOS[name], number, cluster_bugs.BUGS.get(plant or ""))
+            outcome = cluster_runs.run(SCENARIOS[name], number, cluster_bugs.BUGS.get(inject or ""))
             if trace:
                 click.echo("\n".join(outcome.trace.lines))
             click.echo(f"seed {number}, {name}: {outcome}")
             killed += outcome.killed
             if outcome.violation is not None:
                 replay = f"--seed {number} --scenario {name}" + (
-                    f" --plant {plant}" if plant else ""
+                    f" --inject {inject}" if inject else ""
                 )
                 raise click.ClickException(
                     f"violated: {outcome.violation}\n"

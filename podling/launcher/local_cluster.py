@@ -31,8 +31,8 @@ from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFI
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import (
+    fd_passing,
     fork_client,
-    inheritance,
     process_lock,
     process_logs,
     warm_server,
@@ -285,7 +285,7 @@ class LocalCluster:
         for name in cluster.api_processes:
             holder = process_lock.holder(self.layout.lock(name))
             if holder is not None and holder.listener is not None:
-                return inheritance.take_socket(holder.pid, holder.listener)
+                return fd_passing.take_socket(holder.pid, holder.listener)
         return None
 
     def _start_missing(self, cluster: Cluster, started: dict[str, StartedProcess]) -> None:

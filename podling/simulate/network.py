@@ -99,7 +99,7 @@ class MemoryNetwork:
         for sender, receiver in sorted(cut):
             if self.is_open(sender, receiver) and sender in self._members:
                 _at(self._members[sender], self._members[sender].reached, receiver)
-        self.tell_removed()
+        self.notify_removed()
 
     def is_open(self, sender: int, receiver: int) -> bool:
         return receiver in self._members and (sender, receiver) not in self._cut
@@ -129,12 +129,12 @@ class MemoryNetwork:
                 _at(transport, transport.lost, peer)
             for peer in sorted(self.peers_of(member) - peers):
                 _at(transport, transport.reached, peer)
-        self.tell_removed()
+        self.notify_removed()
 
     def all_peers(self) -> Mapping[int, frozenset[int]]:
         return {member: self.peers_of(member) for member in self._members}
 
-    def tell_removed(self) -> None:
+    def notify_removed(self) -> None:
         """Notify each removed member that can reach a peer that knows of its removal."""
         for sender, receiver in itertools.permutations(list(self._members.values()), 2):
             if not self.is_open(sender.member_id, receiver.member_id):
@@ -156,7 +156,7 @@ class MemoryNetwork:
         for other in sorted(self.peers_of(me)):
             _at(transport, transport.reached, other)
             _at(self._members[other], self._members[other].reached, me)
-        self.tell_removed()
+        self.notify_removed()
 
     def leave(self, transport: "MemoryTransport", *, unnoticed: bool = False) -> None:
         """The member is gone; `unnoticed` if nothing is left that could notify its peers."""
@@ -182,15 +182,15 @@ class MemoryNetwork:
 
     def query(self, way: Way, request: bytes, answer: "asyncio.Future[bytes]") -> None:
         """Deliver a query and its response; either may be lost."""
-        asker, asked = way
-        if not self.admits(asker, asked):
+        caller, callee = way
+        if not self.admits(caller, callee):
             answer.set_exception(QueryFailed("there is no way to it"))
             return
-        loop, receiver = answer.get_loop(), self._members[asked]
+        loop, receiver = answer.get_loop(), self._members[callee]
 
         def reply(outcome: bytes | QueryFailed) -> None:
-            if self.is_open(asked, asker):
-                loop.call_later(self._draw((asked, asker)), _resolve, answer, outcome)
+            if self.is_open(callee, caller):
+                loop.call_later(self._draw((callee, caller)), _resolve, answer, outcome)
 
         receiver.loop.call_later(self._draw(way), receiver.queried, request, reply)
 

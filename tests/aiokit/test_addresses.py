@@ -8,7 +8,7 @@ import pytest
 from podling.aiokit import addresses
 
 
-def test_an_address_that_somebody_listens_on_is_not_free() -> None:
+def test_an_address_that_another_process_listens_on_is_not_free() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = f"127.0.0.1:{server.getsockname()[1]}"
         with pytest.raises(OSError, match="in use") as raised:

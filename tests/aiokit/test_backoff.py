@@ -24,6 +24,6 @@ def test_a_thousand_failures_are_no_overflow() -> None:
     assert max(backoff.next() for _ in range(10_000)) <= 30.0
 
 
-def test_the_same_dice_give_the_same_delays() -> None:
+def test_the_same_seed_gives_the_same_delays() -> None:
     one, other = (Backoff(first=0.1, cap=1.0, rng=random.Random(7)) for _ in range(2))
     assert [one.next() for _ in range(9)] == [other.next() for _ in range(9)]

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from podling.aiokit import components
-from podling.aiokit.components import Stop, run
+from podling.aiokit.components import Shutdown, run
 
 
 class Part:
@@ -39,8 +39,8 @@ def story() -> list[str]:
 
 
 async def test_order_and_reverse_order(story: list[str]) -> None:
-    stop = Stop()
-    stop.ask()
+    stop = Shutdown()
+    stop.request()
     assert await run([Part("a", story), Part("b", story)], stop) == 0
     assert story == ["start a", "start b", "stop b", "stop a"]
 
@@ -51,18 +51,18 @@ async def test_sigterm_ends_it_in_good_order(story: list[str]) -> None:
             await super().start()
             os.kill(os.getpid(), signal.SIGTERM)
 
-    assert await run([Signalling("a", story)], Stop()) == 0
+    assert await run([Signalling("a", story)], Shutdown()) == 0
     assert story == ["start a", "stop a"]
 
 
 async def test_a_component_that_cannot_start_stops_those_before_it(story: list[str]) -> None:
     parts = [Part("a", story), Part("b", story, "start"), Part("c", story)]
-    assert await run(parts, Stop()) == 1
+    assert await run(parts, Shutdown()) == 1
     assert story == ["start a", "start b", "stop b", "stop a"]
 
 
 async def test_a_death_of_something_vital_ends_the_process_with_failure(story: list[str]) -> None:
-    stop = Stop()
+    stop = Shutdown()
     asyncio.get_running_loop().call_soon(stop.fail, "raft", OSError("disk gone"))
     assert await run([Part("a", story)], stop) == 1
     assert isinstance(stop.failure, OSError)
@@ -73,8 +73,8 @@ async def test_one_that_does_not_stop_keeps_no_other_from_it(
     story: list[str], fails: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(components, "STOP_DEADLINE", 0.01)
-    stop = Stop()
-    stop.ask()
+    stop = Shutdown()
+    stop.request()
     await run([Part("a", story), Part("b", story, fails)], stop)
     assert story[-1] == "stop a"
 
@@ -99,10 +99,10 @@ class Wrong(Part):
         (ValueError("a defect"), True),
     ],
 )
-async def test_only_a_defect_is_told_with_its_traceback(
+async def test_only_a_defect_is_logged_with_its_traceback(
     error: Exception, traceback: bool, caplog: pytest.LogCaptureFixture
 ) -> None:
-    assert await run([Wrong(error)], Stop(), (LookupError,)) == 1
+    assert await run([Wrong(error)], Shutdown(), (LookupError,)) == 1
 
     (record,) = (each for each in caplog.records if "did not start" in each.getMessage())
     assert bool(record.exc_info) == traceback

@@ -77,7 +77,7 @@ async def test_a_refusal_comes_back_as_it_is(between: tuple[web.AppRunner, str])
         assert (answer.status, await answer.text()) == (418, "a teapot")
 
 
-async def test_nobody_there() -> None:
+async def test_an_unreachable_server_is_an_error() -> None:
     with pytest.raises(UpgradeError):
         await http_upgrade.request("GET", "http://127.0.0.1:1/", {})
 

@@ -59,7 +59,7 @@ def test_an_exception_follows_its_line() -> None:
 
 
 @pytest.mark.usefixtures("restored_logging")
-async def test_a_client_that_does_not_speak_http_is_told_in_a_line(tmp_path: Path) -> None:
+async def test_a_client_that_does_not_speak_http_is_logged_in_a_line(tmp_path: Path) -> None:
     logs.configure("replica-1", outputs=[str(tmp_path / "log")])
     async with TestServer(web.Application()) as server:
         reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
@@ -72,12 +72,12 @@ async def test_a_client_that_does_not_speak_http_is_told_in_a_line(tmp_path: Pat
 
 
 @pytest.mark.usefixtures("restored_logging")
-def test_a_client_of_grpc_that_did_not_wait_for_its_answer_is_not_told_of(tmp_path: Path) -> None:
+def test_a_client_of_grpc_that_did_not_wait_for_its_answer_is_not_logged(tmp_path: Path) -> None:
     logs.configure("replica-1", outputs=[str(tmp_path / "log")])
     # As the library does where its batch of operations fails, and for a defect of ours.
     library = logging.getLogger("grpc._cython.cygrpc")
     library.error("raised by servicer method", exc_info=cygrpc.ExecuteBatchError(("send",)))
     library.error("raised by servicer method", exc_info=ValueError("ours"))
-    told = (tmp_path / "log").read_text()
-    assert told.count("ERROR") == 1
-    assert told.endswith("ValueError: ours\n")
+    reported = (tmp_path / "log").read_text()
+    assert reported.count("ERROR") == 1
+    assert reported.endswith("ValueError: ours\n")

@@ -27,7 +27,7 @@ def test_turns_are_short_where_the_kernel_knows_that_wish() -> None:
 
 
 @pytest.mark.parametrize("more", [0, 3])
-def test_a_priority_that_somebody_chose_stays(more: int) -> None:
+def test_a_priority_that_the_operator_chose_stays(more: int) -> None:
     def wake_soon() -> int:
         os.setpriority(os.PRIO_PROCESS, 0, priority() + more)
         chosen = priority()

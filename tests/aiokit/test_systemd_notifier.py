@@ -10,7 +10,7 @@ from podling.aiokit.systemd_notifier import SystemdNotifier
 
 
 @pytest.mark.parametrize("abstract", [False, True])
-async def test_a_service_manager_is_told(tmp_path: Path, abstract: bool) -> None:
+async def test_a_service_manager_is_notified(tmp_path: Path, abstract: bool) -> None:
     path = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind("\0" + path if abstract else path)

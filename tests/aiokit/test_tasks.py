@@ -70,7 +70,7 @@ async def test_an_end_and_a_cancellation_are_no_deaths() -> None:
     assert deaths == []
 
 
-async def test_a_cancellation_that_nobody_asked_for_is_a_death() -> None:
+async def test_an_unexpected_cancellation_is_a_failure() -> None:
     deaths: list[str] = []
     tasks = TaskSet("owner", lambda name, _: deaths.append(name))
 

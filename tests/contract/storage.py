@@ -180,7 +180,7 @@ class KeysContract:
         assert not result.succeeded
         assert result.current is None
 
-    async def test_a_recreated_key_starts_anew(self, storage: Storage) -> None:
+    async def test_a_recreated_key_starts_from_scratch(self, storage: Storage) -> None:
         await create(storage, "a", b"1")
         await remove(storage, "a")
         again = await create(storage, "a", b"2")
@@ -267,7 +267,7 @@ class RangesContract:
         after = await storage.list(PREFIX, END, revision=gone.revision)
         assert [kv.key for kv in after.kvs] == [key("b")]
 
-    async def test_an_old_read_still_tells_the_present_revision(self, storage: Storage) -> None:
+    async def test_an_old_read_still_reports_the_present_revision(self, storage: Storage) -> None:
         first = await create(storage, "a")
         second = await create(storage, "b")
         result = await storage.list(PREFIX, END, revision=first.revision)

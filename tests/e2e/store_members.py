@@ -26,7 +26,7 @@ FAILOVER = ("--heartbeat-interval=100", "--election-timeout=1000")
 
 
 class StoreMember:
-    """One member: what it is told, and its process while there is one."""
+    """One member: its flags, and its process while there is one."""
 
     def __init__(
         self, name: str, folder: Path, scheme: str = "http", timing: Sequence[str] = STEADY
@@ -178,25 +178,25 @@ class StoreCluster:
             check=False,
             env=ENVIRONMENT | {"ETCDCTL_API": "3"},
         )
-        told = f"etcdctl {words}: {done.stdout}{done.stderr}"
-        assert bool(done.returncode) == fails, told
+        reported = f"etcdctl {words}: {done.stdout}{done.stderr}"
+        assert bool(done.returncode) == fails, reported
         return done.stderr if fails else done.stdout
 
     def eventually(self, *words: str, at: StoreMember | None = None) -> str:
         """Output of an etcdctl that may be run again: it is, until it succeeds, as a leader may be
         missing or change at any moment."""
-        told: list[str] = []
+        reported: list[str] = []
 
         def succeeds() -> bool:
             try:
-                told.append(self.etcdctl(*words, at=at))
+                reported.append(self.etcdctl(*words, at=at))
             except AssertionError as error:
-                told.append(str(error))
+                reported.append(str(error))
                 return False
             return True
 
-        wait_for(succeeds, START_SECONDS, lambda: f"etcdctl {words}: {told[-1]}")
-        return told[-1]
+        wait_for(succeeds, START_SECONDS, lambda: f"etcdctl {words}: {reported[-1]}")
+        return reported[-1]
 
     def follower(self) -> StoreMember:
         """The last that does not lead."""
@@ -210,4 +210,4 @@ class StoreCluster:
                 fields = self.etcdctl("endpoint", "status", at=member).split(", ")
                 if fields[4] == "true":
                     return member
-        raise AssertionError("nobody leads")
+        raise AssertionError("no member leads")

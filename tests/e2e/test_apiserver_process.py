@@ -77,7 +77,7 @@ class ApiServerProcess:
         return done.stdout
 
     def addresses(self) -> list[str]:
-        """Of the Service `kubernetes`, as this server tells them."""
+        """Of the Service `kubernetes`, as this server publishes them."""
         listed = json.loads(self.kubectl("get", "endpointslices", "-o", "json"))
         return sorted(
             f"{address}:{found['ports'][0]['port']}"
@@ -158,23 +158,23 @@ def test_it_stands_on_a_real_etcd(etcd: str, tmp_path: Path) -> None:
         a_life_of_objects(server)
 
 
-def test_servers_on_one_etcd_tell_of_each_other(etcd: str, tmp_path: Path) -> None:
+def test_servers_on_one_etcd_publish_each_other(etcd: str, tmp_path: Path) -> None:
     def server(name: str) -> ApiServerProcess:
         folder = tmp_path / name
         folder.mkdir()
         return ApiServerProcess(folder, f"--etcd-servers={etcd}")
 
-    def until_told(wanted: list[str], *servers: ApiServerProcess) -> None:
+    def until_published(wanted: list[str], *servers: ApiServerProcess) -> None:
         for each in servers:
             wait_for(lambda each=each: each.addresses() == wanted, 40, lambda: f"{wanted}")
 
     with server("a") as first:
         only = [f"127.0.0.1:{first.port}"]
-        until_told(only, first)
+        until_published(only, first)
         for name in ("b", "c"):  # each on a port of its own
             with server(name) as second:
-                until_told(sorted([*only, f"127.0.0.1:{second.port}"]), first, second)
-            until_told(only, first)
+                until_published(sorted([*only, f"127.0.0.1:{second.port}"]), first, second)
+            until_published(only, first)
 
 
 @needs_etcdctl
@@ -207,7 +207,7 @@ def _writes(server: ApiServerProcess) -> bool:
     return done.returncode == 0
 
 
-def test_a_file_that_is_not_there_is_told_in_a_line(tmp_path: Path) -> None:
+def test_a_file_that_is_not_there_is_reported_in_a_line(tmp_path: Path) -> None:
     done = subprocess.run(
         [
             str(PODLING), "apiserver", f"--cert-dir={tmp_path / 'pki'}",

@@ -55,8 +55,8 @@ def fill(cluster: StoreCluster) -> None:
 
 
 def keys(cluster: StoreCluster, at: StoreMember) -> list[str]:
-    told = cluster.etcdctl("get", "key-", "--prefix", "--keys-only", at=at)
-    return [line for line in told.splitlines() if line]
+    reported = cluster.etcdctl("get", "key-", "--prefix", "--keys-only", at=at)
+    return [line for line in reported.splitlines() if line]
 
 
 def test_a_saved_state_begins_a_new_cluster(one: StoreCluster, tmp_path: Path) -> None:
@@ -98,10 +98,10 @@ def test_a_member_goes_on_alone_when_the_majority_is_lost(two: StoreCluster) -> 
     survivor.await_answer()
     assert keys(two, survivor) == KEYS
     two.etcdctl("put", "after", "value")
-    told = two.etcdctl("member", "list")
-    assert [line.split(", ")[2] for line in told.splitlines()] == [survivor.name]
+    reported = two.etcdctl("member", "list")
+    assert [line.split(", ")[2] for line in reported.splitlines()] == [survivor.name]
 
-    # One that comes back all the same is told that it is not a member any more, and ends.
+    # One that comes back all the same is notified that it is not a member any more, and ends.
     two.members.append(lost)
     lost.start([survivor, lost])
     assert lost.ended() != 0

@@ -52,8 +52,8 @@ def number_of(cluster: StoreCluster, member: StoreMember) -> str:
 def listed(cluster: StoreCluster, member: StoreMember) -> list[str]:
     """What `etcdctl member list` says of it: status, name and whether it is a learner."""
     number = number_of(cluster, member)
-    told = cluster.etcdctl("member", "list", at=cluster.members[0])
-    lines = [line.split(", ") for line in told.splitlines()]
+    reported = cluster.etcdctl("member", "list", at=cluster.members[0])
+    lines = [line.split(", ") for line in reported.splitlines()]
     (fields,) = [fields for fields in lines if fields[0] == number]
     return [fields[1], fields[2], fields[5]]
 
@@ -62,10 +62,10 @@ def join(cluster: StoreCluster, name: str, *words: str) -> StoreMember:
     """Add a member to the cluster, and start it."""
     others = list(cluster.members)
     newcomer = cluster.new_member(name)
-    told = cluster.etcdctl(
+    reported = cluster.etcdctl(
         "member", "add", name, f"--peer-urls={newcomer.peer_url}", *words, at=others[0]
     )
-    assert 'ETCD_INITIAL_CLUSTER_STATE="existing"' in told
+    assert 'ETCD_INITIAL_CLUSTER_STATE="existing"' in reported
     newcomer.start(cluster.members, *cluster.flags, EXISTING)
     newcomer.await_answer()
     wait_for(
@@ -97,7 +97,7 @@ class Writer:
             thread.join()
 
     def wrote(self, more: int) -> None:
-        """Wait for so many more."""
+        """Wait for this many more."""
         target = self.acknowledged + more
         wait_for(lambda: self.acknowledged >= target, 90, lambda: f"{more} more puts")
 
@@ -134,7 +134,7 @@ def test_a_lone_member_is_killed_when_it_has_added_a_second_one(one: StoreCluste
     second = one.new_member("m2")
     one.etcdctl("member", "add", "m2", f"--peer-urls={second.peer_url}", at=first)
     first.kill()
-    # Alone it has no majority any more, and serves nobody until the second one is there.
+    # Alone it has no majority any more, and serves no client until the second one is there.
     first.start([first])
     second.start(one.members, EXISTING)
     second.await_answer()
@@ -144,7 +144,7 @@ def test_a_lone_member_is_killed_when_it_has_added_a_second_one(one: StoreCluste
 
 
 def test_all_members_are_restarted_one_by_one_while_clients_write(three: StoreCluster) -> None:
-    """A member that is told to stop finishes what it was asked, and hands leadership over."""
+    """On SIGTERM a member finishes its requests and transfers leadership."""
     urls = [member.client_url for member in three.members]
     with Writer(three, urls).running() as writer:
         for member in list(three.members):
@@ -246,10 +246,10 @@ def test_a_member_that_lost_its_data_does_not_begin_again(three: StoreCluster) -
             and three.etcdctl("member", "list").count(lost.client_url) == 1
         ),
         60,
-        lambda: "it to have told where its clients reach it",
+        lambda: "it to have published where its clients reach it",
     )
     lost.kill()
-    for what, flags, told in (
+    for what, flags, reported in (
         (lost.data_dir / "wal", [], "already been bootstrapped, but .* has no log"),
         (lost.data_dir, [], "already been bootstrapped, but .* is empty"),
         (lost.data_dir, [EXISTING], "already been bootstrapped, but .* is empty"),
@@ -258,7 +258,7 @@ def test_a_member_that_lost_its_data_does_not_begin_again(three: StoreCluster) -
         lost.log.write_text("")
         lost.start(three.members, *flags)
         assert lost.ended() == 1
-        assert re.search(told, lost.said())
+        assert re.search(reported, lost.said())
 
 
 def test_a_list_of_members_that_is_not_the_clusters_is_refused(one: StoreCluster) -> None:

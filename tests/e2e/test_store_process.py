@@ -1,4 +1,4 @@
-"""`podling store` as a process: it starts, is killed, starts again, is told to stop, says no."""
+"""`podling store` as a process: it starts, is killed, starts again, stops, rejects bad flags."""
 
 import json
 import signal
@@ -65,7 +65,7 @@ def test_one_of_three_may_be_killed(tmp_path: Path) -> None:
         assert cluster.eventually("get", "a", at=leader) == "a\n2\n"
 
 
-def test_a_leader_that_is_told_to_stop_hands_over_first(three: StoreCluster) -> None:
+def test_a_leader_that_is_signalled_to_stop_hands_over_first(three: StoreCluster) -> None:
     leader = three.leader()
     term = json.loads(three.etcdctl("endpoint", "status", "-w=json"))[0]["Status"]["raftTerm"]
     assert leader.terminate() == 0
@@ -76,7 +76,7 @@ def test_a_leader_that_is_told_to_stop_hands_over_first(three: StoreCluster) -> 
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_member_that_waits_for_others_stops_when_told(tmp_path: Path, number: int) -> None:
+def test_a_member_that_waits_for_others_stops_when_signalled(tmp_path: Path, number: int) -> None:
     with StoreCluster(tmp_path, 3) as cluster:
         lonely = cluster.members[0]
         lonely.start(cluster.members)
@@ -142,7 +142,7 @@ def test_a_port_that_is_taken_is_named(one: StoreCluster, tmp_path: Path) -> Non
     assert taken.removeprefix("http://") in done.stderr
 
 
-def test_flags_that_are_wrong_are_told_in_a_line(tmp_path: Path) -> None:
+def test_flags_that_are_wrong_are_reported_in_a_line(tmp_path: Path) -> None:
     assert refused(tmp_path, "--listen-peer-urls=127.0.0.1:1").startswith(
         "Error: --listen-peer-urls"
     )
@@ -188,8 +188,8 @@ def test_what_data_cost_in_memory_is_measured(tmp_path: Path) -> None:
         cluster.flags = (f"--listen-metrics-urls=http://127.0.0.1:{metrics}",)
         cluster.start()
         urls = (f"http://127.0.0.1:{metrics}", cluster.members[0].client_url)
-        told = cluster.etcdctl("check", "datascale", "--load=s", urls=urls)
-        assert "PASS: Approximate system memory used" in told
+        reported = cluster.etcdctl("check", "datascale", "--load=s", urls=urls)
+        assert "PASS: Approximate system memory used" in reported
 
 
 def test_history_is_forgotten_by_itself(tmp_path: Path) -> None:

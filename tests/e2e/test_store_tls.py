@@ -14,7 +14,7 @@ from tests.e2e.store_members import ENVIRONMENT, ETCDCTL, PODLING, StoreCluster
 from tests.ports import free_ports
 
 SOON = ("--command-timeout=1s", "--dial-timeout=1s")
-"""For an etcdctl that is to ask in vain."""
+"""For an etcdctl that is expected to time out."""
 
 pytestmark = [
     pytest.mark.e2e,
@@ -77,7 +77,7 @@ def test_a_member_with_a_strange_certificate_is_no_member(
     stranger.await_answer()
     three.etcdctl("put", "a", "2", at=three.members[0])
     assert "deadline exceeded" in three.etcdctl("get", "a", *SOON, at=stranger, fails=True)
-    # Nor does it tell what it knew before.
+    # Nor does it serve stale data.
     here = ("get", "a", "--consistency=s")
     assert "deadline exceeded" in three.etcdctl(*here, *SOON, at=stranger, fails=True)
 
@@ -126,7 +126,7 @@ def test_certificates_are_made(tmp_path: Path) -> None:
         assert cluster.etcdctl("get", "a", at=first) == "a\n1\n"
         assert (first.data_dir / "tls" / "client.key").stat().st_mode & 0o077 == 0
         first.terminate()
-        cluster.flags = (*cluster.flags[:2], "--initial-cluster-token=of somebody else")
+        cluster.flags = (*cluster.flags[:2], "--initial-cluster-token=another cluster")
         first.start(cluster.members, *cluster.flags)
         first.await_answer()
         assert "deadline exceeded" in cluster.etcdctl("get", "a", *SOON, at=first, fails=True)

@@ -15,13 +15,13 @@ def check_watch(watched: Watched, timeline: Timeline, first: int = 2) -> None:
         for revision in range(first, timeline.revision + 1)
         for key, kv in sorted(timeline.changed_at(revision).items())
     ]
-    told = sorted(watched.events, key=lambda event: (event.kv.mod_revision, event.kv.key))
+    reported = sorted(watched.events, key=lambda event: (event.kv.mod_revision, event.kv.key))
     order = [event.kv.mod_revision for event in watched.events]
-    assert order == sorted(order), f"{watched.name} was told things out of order: {order}"
-    for one, other in zip(expected, told, strict=False):
-        assert one == other, f"{watched.name} was told {other}, but next came {one}"
-    assert len(told) == len(expected), (
-        f"{watched.name} was told {len(told)} of {len(expected)} changes; the last: {told[-1:]}"
+    assert order == sorted(order), f"{watched.name} was sent things out of order: {order}"
+    for one, other in zip(expected, reported, strict=False):
+        assert one == other, f"{watched.name} was sent {other}, but next came {one}"
+    assert len(reported) == len(expected), (
+        f"{watched.name} got {len(reported)} of {len(expected)} changes; the last: {reported[-1:]}"
     )
 
 

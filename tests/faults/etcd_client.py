@@ -28,7 +28,7 @@ REFUSALS = {
     grpc.StatusCode.FAILED_PRECONDITION,
     grpc.StatusCode.RESOURCE_EXHAUSTED,
 }
-"""Nothing was changed, says whoever answers so."""
+"""These answers guarantee that nothing was changed."""
 
 UNDONE = ("etcdserver: no leader", "failed to connect to all addresses")
 """Texts of UNAVAILABLE that say that nothing was proposed: no leader, or never sent at all."""

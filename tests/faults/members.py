@@ -139,7 +139,7 @@ class Members:
             self.all.append(self._make(name, place))
 
     def join(self, place: Place) -> Member:
-        """One more, which the others have been told of; not started yet."""
+        """One more, which the others have been notified of; not started yet."""
         name = f"m{len(self.all) + 1}"
         self._cluster.append(f"{name}=http://{place.peer}")
         self.all.append(self._make(name, place, {"--initial-cluster-state": "existing"}))

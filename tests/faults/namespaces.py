@@ -1,7 +1,7 @@
 """A network of its own for each member, whose links can be cut. Needs root and iproute2.
 
 A bridge connects a namespace per member. A cut between two members is made of wrong link-layer
-addresses: what one sends goes to nobody, silently, as on a broken wire, and each direction can be
+addresses: what one sends is dropped silently, as on a broken wire, and each direction can be
 cut alone. The clients stand where the bridge is and reach every member, but not one whose plug
 `isolate` has pulled.
 """
@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from tests.faults.members import Place
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
-NOBODY = "02:00:00:00:00:01"
+BLACK_HOLE = "02:00:00:00:00:01"
 """A link-layer address that no interface has."""
 
 _LETTERS = itertools.cycle(string.ascii_lowercase)
@@ -88,7 +88,7 @@ class Networks:
         """What `sender` says to `receiver` is lost; the other direction stays."""
         _ip(
             *("-n", self._namespace(sender), "neigh", "replace", self._address(receiver)),
-            *("lladdr", NOBODY, "nud", "permanent", "dev", "eth0"),
+            *("lladdr", BLACK_HOLE, "nud", "permanent", "dev", "eth0"),
         )
 
     def cut(self, *sides: list[int]) -> None:

@@ -25,7 +25,7 @@ from tests.waiting import until
 
 READY_SECONDS = 60
 """Until what should come is a failure: processes that read their disk on a busy machine."""
-ASK_SECONDS = 10
+REQUEST_SECONDS = 10
 """The longest that a single question is given, once shorter ones were not answered."""
 DONE = (
     "etcdserver: can only promote a learner member",
@@ -84,7 +84,7 @@ class Rig:
             await self.ready()
             self._workload.start()
         except BaseException as failure:
-            failure.add_note(self._told())
+            failure.add_note(self._reported())
             await self._stack.aclose()
             raise
         return self
@@ -99,21 +99,21 @@ class Rig:
             if kind is None:
                 await self.judge()
             elif error is not None:
-                error.add_note(self._told())
+                error.add_note(self._reported())
         except BaseException as failure:
-            failure.add_note(self._told())
+            failure.add_note(self._reported())
             raise
         finally:
             await self.workload.close()
             await self._stack.aclose()
 
-    def _told(self) -> str:
+    def _reported(self) -> str:
         return f"seed {self.seed}\n{self.members.said()}"
 
     async def ready(self, *members: Member, seconds: float = READY_SECONDS) -> None:
         """Wait until these members, or all, answer linearizable reads."""
         for member in members or [each for each in self.members if each.name not in self.lost]:
-            await self._ask(member, PROBE, seconds)
+            await self._request(member, PROBE, seconds)
 
     async def connect(self, member: Member) -> EtcdClient:
         """Make a client for a member, which the load does not use."""
@@ -134,7 +134,7 @@ class Rig:
                         return True
             return False
 
-        await holds(ask, "somebody leads")
+        await holds(ask, "a member leads")
         return leaders[0]
 
     async def member_id(self, asked: Member, peer_url: str) -> int:
@@ -165,7 +165,7 @@ class Rig:
         """Wait until the load goes on."""
         await self.workload.make_progress(operations, READY_SECONDS)
 
-    async def _ask(
+    async def _request(
         self, member: Member, request: RangeRequest, seconds: float = READY_SECONDS
     ) -> RangeResponse:
         """A linearizable read, as often as it takes."""
@@ -180,7 +180,7 @@ class Rig:
                         return answer
                     except grpc.aio.AioRpcError as error:
                         last = error
-                    patience = min(2 * patience, ASK_SECONDS)
+                    patience = min(2 * patience, REQUEST_SECONDS)
                     await asyncio.sleep(0.05)
         except TimeoutError:
             what = reason(last) if last is not None else "no answer"
@@ -199,7 +199,7 @@ class Rig:
         workload = self.workload
         await self._await_expiry(there[0])
         final = workload.recorder.invoke("last", EVERYTHING)
-        answer = await self._ask(there[-1], EVERYTHING)
+        answer = await self._request(there[-1], EVERYTHING)
         workload.recorder.returned(final, answer)
         await self._await_watches(answer.revision)
         history = workload.recorder.history()
@@ -217,10 +217,10 @@ class Rig:
         workload.forget()
 
     async def _await_expiry(self, member: Member) -> None:
-        """Leases that nobody renews are revoked, and their keys with them."""
+        """Leases that no client renews are revoked, and their keys with them."""
 
         async def gone() -> bool:
-            return not (await self._ask(member, RangeRequest(b"l/", b"l0"))).total
+            return not (await self._request(member, RangeRequest(b"l/", b"l0"))).total
 
         await holds(gone, "all leases have expired")
 
@@ -228,7 +228,7 @@ class Rig:
         for watched in self.workload.watched:
             await until(
                 lambda: watched.next_revision > revision,  # noqa: B023
-                f"the {watched.name} is told of revision {revision}",
+                f"the {watched.name} receives revision {revision}",
                 lambda: f"the next is {watched.next_revision}",  # noqa: B023
                 READY_SECONDS,
             )
@@ -239,8 +239,8 @@ class Rig:
         while len(compacted) != 1:  # a compaction of unknown outcome may come between
             hashes, compacted = {}, set()
             for member in members:
-                await self._ask(member, PROBE)  # it has applied everything
-                answer = await self.client(member).hash_kv(revision, ASK_SECONDS)
+                await self._request(member, PROBE)  # it has applied everything
+                answer = await self.client(member).hash_kv(revision, REQUEST_SECONDS)
                 hashes[member.name] = answer.hash
                 compacted.add(answer.compact_revision)
         assert len(set(hashes.values())) == 1, f"members differ at revision {revision}: {hashes}"

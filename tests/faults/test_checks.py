@@ -19,7 +19,7 @@ def timeline() -> Timeline:
 
 @pytest.fixture
 def watched(timeline: Timeline) -> Watched:
-    """One that was told everything."""
+    """One that was sent everything."""
     events = []
     for revision in range(2, timeline.revision + 1):
         for key, kv in timeline.changed_at(revision).items():
@@ -28,7 +28,7 @@ def watched(timeline: Timeline) -> Watched:
     return Watched("watch", events, [float(number) for number in range(len(events))])
 
 
-def test_a_watch_that_was_told_everything_passes(watched: Watched, timeline: Timeline) -> None:
+def test_a_watch_that_was_sent_everything_passes(watched: Watched, timeline: Timeline) -> None:
     check_watch(watched, timeline)
 
 
@@ -40,11 +40,11 @@ def test_a_gap_is_found(watched: Watched, timeline: Timeline) -> None:
 
 def test_a_missing_end_is_found(watched: Watched, timeline: Timeline) -> None:
     del watched.events[-1]
-    with pytest.raises(AssertionError, match="told 2 of 3 changes"):
+    with pytest.raises(AssertionError, match="got 2 of 3 changes"):
         check_watch(watched, timeline)
 
 
-def test_what_is_told_twice_or_out_of_order_is_found(watched: Watched, timeline: Timeline) -> None:
+def test_what_is_sent_twice_or_out_of_order_is_found(watched: Watched, timeline: Timeline) -> None:
     watched.events.insert(1, watched.events[0])
     with pytest.raises(AssertionError):
         check_watch(watched, timeline)
@@ -57,7 +57,7 @@ def test_what_is_told_twice_or_out_of_order_is_found(watched: Watched, timeline:
 def test_another_value_before_is_found(watched: Watched, timeline: Timeline) -> None:
     last = watched.events[-1]
     watched.events[-1] = last._replace(previous=None)
-    with pytest.raises(AssertionError, match="was told"):
+    with pytest.raises(AssertionError, match="was sent"):
         check_watch(watched, timeline)
 
 

@@ -61,10 +61,10 @@ def refuses(member: Member, *files: Path) -> None:
     member.start()
 
     assert member.wait(READY_SECONDS) != 0
-    told = dict(re.findall(r"(\S+) is damaged at byte (\d+)", member.said()))
+    reported = dict(re.findall(r"(\S+) is damaged at byte (\d+)", member.said()))
     for path, offset in offsets.items():
-        assert path in told, member.said()
-        assert int(told[path]) <= offset
+        assert path in reported, member.said()
+        assert int(reported[path]) <= offset
     assert [each.read_bytes() for each in files] == before
     for each in files:
         flip(each, offsets[str(each)])  # the copy that the text asks for

@@ -58,7 +58,7 @@ async def test_cuts_of_one_direction_and_a_pulled_plug_lose_nothing(
     members: Members, networks: Networks
 ) -> None:
     async with Rig(members, 22) as rig:
-        # A member that hears the others and is not heard stops nobody.
+        # A member that hears the others and is not heard stops no client.
         leader = members.all.index(await rig.leader())
         mute = (leader + 1) % 3
         for receiver in set(range(3)) - {mute}:
@@ -74,7 +74,7 @@ async def test_cuts_of_one_direction_and_a_pulled_plug_lose_nothing(
         await rig.progress(40)
         networks.heal()
 
-        # One that nobody reaches catches up.
+        # One that no member reaches catches up.
         networks.isolate(0)
         await rig.ready(members[1], members[2])
         await rig.progress(40)
@@ -101,7 +101,7 @@ async def test_a_stale_read_does_not_pass(members: Members, networks: Networks) 
 
             await holds(written, "the others have a newer value")
             async with EtcdClient(members[0].place.client) as client:
-                number = recorder.invoke("planted", stale._replace(serializable=False))
+                number = recorder.invoke("injected", stale._replace(serializable=False))
                 recorder.returned(number, await client.do(stale, READY_SECONDS))
             networks.heal()
             await rig.ready()

@@ -17,7 +17,7 @@ async def test_who_was_paused_answers_nothing_old(members: Members) -> None:
         leader.resume()
         await rig.progress(40)
 
-        # Without the majority, nobody who asks for the newest is answered.
+        # Without the majority, no client who asks for the newest is answered.
         for member in members.all[:2]:
             member.pause()
         with pytest.raises(AssertionError, match="does not serve reads"):

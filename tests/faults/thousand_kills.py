@@ -56,13 +56,13 @@ class Killer:
         await self._rig.ready(*victims)
 
     async def _choose(self) -> list[Member]:
-        everybody = list(self._rig.members)
+        all_members = list(self._rig.members)
         chance = self._rng.random()
         if chance < 0.6:
             return [await self._rig.leader()]
         if chance < 0.9:
-            return [self._rng.choice(everybody)]
-        return self._rng.sample(everybody, self._rng.randrange(2, len(everybody) + 1))
+            return [self._rng.choice(all_members)]
+        return self._rng.sample(all_members, self._rng.randrange(2, len(all_members) + 1))
 
 
 async def run(folder: Path, options: argparse.Namespace) -> None:

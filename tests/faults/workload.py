@@ -90,7 +90,7 @@ class Workload:
         self.watched = [Watched(f"watch at {client.address}") for client in clients]
         self.leases = list[Leased]()
         self._newest = 1
-        """The newest revision that anybody was told of."""
+        """The newest revision that any client has seen."""
         self.acknowledged = 0
         """How many operations were answered."""
         self._unexpected = list[str]()
@@ -122,7 +122,7 @@ class Workload:
         self.leases.clear()
 
     async def make_progress(self, operations: int, seconds: float) -> None:
-        """Wait until so many more were answered."""
+        """Wait until this many more were answered."""
         goal = self.acknowledged + operations
         await until(
             lambda: self.acknowledged >= goal,
@@ -168,7 +168,7 @@ class Workload:
                 await self._do(name, rng, DeleteRangeRequest(key, prev_kv=True))
 
     async def _swap(self, name: str, rng: random.Random) -> None:
-        """Read, and write only if nobody wrote since."""
+        """Read, and write only if no client wrote since."""
         while True:
             key = rng.choice(KEYS)
             found = await self._do(name, rng, RangeRequest(key))

@@ -120,22 +120,22 @@ def _attributes(spec: Mapping[str, Any], user: User) -> tuple[Attributes, list[s
 
     A selector only narrows a request, so leaving a part of it out never allows too much.
     """
-    asked = spec.get("resourceAttributes")
-    if asked is None:
+    requested = spec.get("resourceAttributes")
+    if requested is None:
         path = spec["nonResourceAttributes"]
         return Attributes(user, path.get("verb") or "", path.get("path") or ""), []
-    selector, problems = _field_selector(asked.get("fieldSelector") or {})
-    if not _is_label_selector(asked.get("labelSelector") or {}):
+    selector, problems = _field_selector(requested.get("fieldSelector") or {})
+    if not _is_label_selector(requested.get("labelSelector") or {}):
         problems.append("spec.resourceAttributes.labelSelector ignored due to parse error")
     attributes = Attributes(
         user,
-        asked.get("verb") or "",
+        requested.get("verb") or "",
         is_resource=True,
-        group=asked.get("group") or "",
-        resource=asked.get("resource") or "",
-        subresource=asked.get("subresource") or "",
-        namespace=asked.get("namespace") or "",
-        name=asked.get("name") or "",
+        group=requested.get("group") or "",
+        resource=requested.get("resource") or "",
+        subresource=requested.get("subresource") or "",
+        namespace=requested.get("namespace") or "",
+        name=requested.get("name") or "",
         field_selector=selector,
     )
     return attributes, problems

@@ -86,7 +86,7 @@ class EscalationCheck:
         raise _forbidden(obj, text)
 
     def _may_escalate(self, user: User, role: Object, old: Object | None) -> bool:
-        asked = Attributes(
+        attributes = Attributes(
             user,
             "escalate",
             is_resource=True,
@@ -96,12 +96,12 @@ class EscalationCheck:
             # The URL of a creation names no object, and rules for single names do not cover it.
             name=meta.name(role) if old is not None else "",
         )
-        return self._authorizer.authorize(asked).allowed
+        return self._authorizer.authorize(attributes).allowed
 
     def _may_bind(self, user: User, ref: RoleRef, namespace: str) -> bool:
         if ref.kind not in _PLURALS:
             return False
-        asked = Attributes(
+        attributes = Attributes(
             user,
             "bind",
             is_resource=True,
@@ -111,7 +111,7 @@ class EscalationCheck:
             namespace=namespace,
             name=ref.name,
         )
-        return self._authorizer.authorize(asked).allowed
+        return self._authorizer.authorize(attributes).allowed
 
 
 def _forbidden(obj: Object, message: str) -> errors.Forbidden:

@@ -108,7 +108,7 @@ class _Impersonation:
             self._require(replace(self.request, verb=verb))
         user = self._allow_name(wanted)
         if wanted.uid:
-            self._require(self._asked("uids", wanted.uid))
+            self._require(self._attributes("uids", wanted.uid))
         self._allow_groups(wanted.groups)
         self._allow_extra(wanted.extra)
         return replace(user, groups=_with_authentication(user))
@@ -118,46 +118,46 @@ class _Impersonation:
         account = authn.split_service_account(wanted.name)
         if account is not None:
             namespace, name = account
-            asked = self._asked("serviceaccounts", name)
-            self._require(replace(asked, namespace=namespace))
+            attributes = self._attributes("serviceaccounts", name)
+            self._require(replace(attributes, namespace=namespace))
             groups = wanted.groups or authn.service_account_groups(namespace)
             return replace(wanted, groups=groups)
         if self.mode in ("associated-node", "arbitrary-node"):
             name = "*" if self.mode == "associated-node" else _node_name(wanted.name)
-            self._require(self._asked("nodes", name))
+            self._require(self._attributes("nodes", name))
             return replace(wanted, groups=(authn.NODES,))
-        self._require(self._asked("users", wanted.name))
+        self._require(self._attributes("users", wanted.name))
         return wanted
 
     def _allow_groups(self, groups: tuple[str, ...]) -> None:
         if self.mode:
             if "" in groups:
                 self._refuse(
-                    self._asked("groups", ""),
+                    self._attributes("groups", ""),
                     "impersonating the empty string group is not allowed",
                 )
             if authn.MASTERS in groups:
                 self._refuse(
-                    self._asked("groups", authn.MASTERS),
+                    self._attributes("groups", authn.MASTERS),
                     "impersonating the system:masters group is not allowed",
                 )
-            if len(groups) >= _MANY and self._may(self._asked("groups", "*")):
+            if len(groups) >= _MANY and self._may(self._attributes("groups", "*")):
                 return
         for group in groups:
-            self._require(self._asked("groups", group))
+            self._require(self._attributes("groups", group))
 
     def _allow_extra(self, extra: Mapping[str, tuple[str, ...]]) -> None:
         if self.mode:
             if problem := next(filter(None, map(_extra_error, extra.items())), ""):
-                self._refuse(self._asked("userextras", ""), problem)
-            everything = replace(self._asked("userextras", "*"), subresource="*")
+                self._refuse(self._attributes("userextras", ""), problem)
+            everything = replace(self._attributes("userextras", "*"), subresource="*")
             if sum(map(len, extra.values())) >= _MANY and self._may(everything):
                 return
         for key, values in extra.items():
             for value in values:
-                self._require(replace(self._asked("userextras", value), subresource=key))
+                self._require(replace(self._attributes("userextras", value), subresource=key))
 
-    def _asked(self, resource: str, name: str) -> Attributes:
+    def _attributes(self, resource: str, name: str) -> Attributes:
         """The old verb finds users and groups in the core group, which does not serve them."""
         is_old = not self.mode and resource in ("users", "groups", "serviceaccounts")
         return Attributes(
@@ -169,17 +169,17 @@ class _Impersonation:
             name=name,
         )
 
-    def _may(self, asked: Attributes) -> bool:
-        return self.authorizer.authorize(asked).allowed
+    def _may(self, attributes: Attributes) -> bool:
+        return self.authorizer.authorize(attributes).allowed
 
-    def _require(self, asked: Attributes) -> None:
-        decision = self.authorizer.authorize(asked)
+    def _require(self, attributes: Attributes) -> None:
+        decision = self.authorizer.authorize(attributes)
         if not decision.allowed:
-            self._refuse(asked, decision.reason)
+            self._refuse(attributes, decision.reason)
 
     @staticmethod
-    def _refuse(asked: Attributes, reason: str) -> NoReturn:
-        raise authz.forbidden(asked, reason)
+    def _refuse(attributes: Attributes, reason: str) -> NoReturn:
+        raise authz.forbidden(attributes, reason)
 
 
 def _with_authentication(user: User) -> tuple[str, ...]:

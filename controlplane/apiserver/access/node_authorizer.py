@@ -54,57 +54,59 @@ class NodeAuthorizer:
                 return decide(node, attributes)
         return ALLOW if self._rules.allows(attributes) else DENY
 
-    def _related(self, node: str, asked: Attributes) -> Decision:
-        if not asked.name:
+    def _related(self, node: str, requested: Attributes) -> Decision:
+        if not requested.name:
             return Decision(False, "No Object name found")
-        if self._graph.relates(node, Reference(_resource(asked), asked.namespace, asked.name)):
+        if self._graph.relates(
+            node, Reference(_resource(requested), requested.namespace, requested.name)
+        ):
             return ALLOW
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
-    def _get(self, node: str, asked: Attributes) -> Decision:
-        if asked.verb != "get":
+    def _get(self, node: str, requested: Attributes) -> Decision:
+        if requested.verb != "get":
             return Decision(False, "can only get individual resources of this type")
-        if asked.subresource:
+        if requested.subresource:
             return Decision(False, "cannot get subresource")
-        return self._related(node, asked)
+        return self._related(node, requested)
 
-    def _read(self, node: str, asked: Attributes) -> Decision:
-        if asked.verb not in _READ:
+    def _read(self, node: str, requested: Attributes) -> Decision:
+        if requested.verb not in _READ:
             return Decision(False, "can only read resources of this type")
-        if asked.subresource:
+        if requested.subresource:
             return Decision(False, "cannot read subresource")
-        if not asked.namespace:
+        if not requested.namespace:
             return Decision(False, "can only read namespaced object of this type")
-        return self._related(node, asked)
+        return self._related(node, requested)
 
-    def _claim(self, node: str, asked: Attributes) -> Decision:
-        if asked.subresource != "status":
-            return self._get(node, asked)
-        if asked.verb not in _CHANGE:
+    def _claim(self, node: str, requested: Attributes) -> Decision:
+        if requested.subresource != "status":
+            return self._get(node, requested)
+        if requested.verb not in _CHANGE:
             return Decision(False, "can only get/update/patch this type")
-        return self._related(node, asked)
+        return self._related(node, requested)
 
-    def _service_account(self, node: str, asked: Attributes) -> Decision:
-        if asked.verb == "get" and not asked.subresource:
-            return self._read(node, asked)
-        if asked.verb != "create" or not asked.name:
+    def _service_account(self, node: str, requested: Attributes) -> Decision:
+        if requested.verb == "get" and not requested.subresource:
+            return self._read(node, requested)
+        if requested.verb != "create" or not requested.name:
             return Decision(False, "can only create tokens for individual service accounts")
-        if asked.subresource != "token":
+        if requested.subresource != "token":
             return Decision(False, "can only create token subresource of serviceaccount")
-        return self._related(node, asked)
+        return self._related(node, requested)
 
-    def _resource_slice(self, node: str, asked: Attributes) -> Decision:
-        if asked.subresource:
+    def _resource_slice(self, node: str, requested: Attributes) -> Decision:
+        if requested.subresource:
             return Decision(False, "cannot authorize ResourceSlice subresources")
-        match asked.verb:
+        match requested.verb:
             case "create":
                 return ALLOW
             case "get" | "update" | "patch" | "delete":
-                return self._related(node, asked)
+                return self._related(node, requested)
             case "list" | "watch" | "deletecollection":
                 return _selected(
                     node,
-                    asked,
+                    requested,
                     "can only list/watch/deletecollection resourceslices with nodeName field "
                     "selector",
                 )
@@ -114,35 +116,35 @@ class NodeAuthorizer:
             "update, patch, delete, deletecollection",
         )
 
-    def _certificate_request(self, node: str, asked: Attributes) -> Decision:
-        if asked.subresource:
+    def _certificate_request(self, node: str, requested: Attributes) -> Decision:
+        if requested.subresource:
             return Decision(
                 False, "nodes may not access the status subresource of PodCertificateRequests"
             )
-        match asked.verb:
+        match requested.verb:
             case "create":
                 return ALLOW
             case "get":
-                return self._related(node, asked)
+                return self._related(node, requested)
             case "list" | "watch":
                 return _selected(
                     node,
-                    asked,
+                    requested,
                     "can only list/watch podcertificaterequests with nodeName field selector",
                 )
-        return Decision(False, f"nodes may not {asked.verb} podcertificaterequests")
+        return Decision(False, f"nodes may not {requested.verb} podcertificaterequests")
 
-    def _pod(self, node: str, asked: Attributes) -> Decision:
-        match (asked.subresource, asked.verb):
+    def _pod(self, node: str, requested: Attributes) -> Decision:
+        match (requested.subresource, requested.verb):
             case ("", "get"):
-                return self._related(node, asked)
+                return self._related(node, requested)
             case ("", "list" | "watch"):
                 selected = _selected(
-                    node, asked, "can only list/watch pods with spec.nodeName field selector"
+                    node, requested, "can only list/watch pods with spec.nodeName field selector"
                 )
-                if selected.allowed or not asked.name:
+                if selected.allowed or not requested.name:
                     return selected
-                return self._related(node, asked)
+                return self._related(node, requested)
             case (
                 ("", "create" | "delete") | ("status", "update" | "patch") | ("eviction", "create")
             ):
@@ -150,51 +152,51 @@ class NodeAuthorizer:
         return DENY
 
 
-def _resource(asked: Attributes) -> str:
-    return f"{asked.resource}.{asked.group}" if asked.group else asked.resource
+def _resource(requested: Attributes) -> str:
+    return f"{requested.resource}.{requested.group}" if requested.group else requested.resource
 
 
-def _selected(node: str, asked: Attributes, refusal: str) -> Decision:
+def _selected(node: str, requested: Attributes, refusal: str) -> Decision:
     """Whether only objects of the node itself are requested."""
-    selected = asked.field_selector.required("spec.nodeName")
+    selected = requested.field_selector.required("spec.nodeName")
     return ALLOW if selected == node else Decision(False, refusal)
 
 
-def _lease(node: str, asked: Attributes) -> Decision:
-    if asked.verb not in _OWN:
+def _lease(node: str, requested: Attributes) -> Decision:
+    if requested.verb not in _OWN:
         return Decision(False, "can only get, create, update, patch, or delete a node lease")
-    if asked.namespace != LEASE_NAMESPACE:
+    if requested.namespace != LEASE_NAMESPACE:
         return Decision(
             False, f'can only access leases in the "{LEASE_NAMESPACE}" system namespace'
         )
     # The URL of a creation names no object; `node_restriction` looks into the body.
-    if asked.verb == "create" or asked.name == node:
+    if requested.verb == "create" or requested.name == node:
         return ALLOW
     return Decision(False, "can only access node lease with the same name as the requesting node")
 
 
-def _csi_node(node: str, asked: Attributes) -> Decision:
-    if asked.subresource:
+def _csi_node(node: str, requested: Attributes) -> Decision:
+    if requested.subresource:
         return Decision(False, "cannot authorize CSINode subresources")
-    if asked.verb not in _OWN:
+    if requested.verb not in _OWN:
         return Decision(False, "can only get, create, update, patch, or delete a CSINode")
-    if asked.verb == "create" or asked.name == node:
+    if requested.verb == "create" or requested.name == node:
         return ALLOW
     return Decision(False, "can only access CSINode with the same name as the requesting node")
 
 
-def _node(node: str, asked: Attributes) -> Decision:
-    match (asked.subresource, asked.verb):
+def _node(node: str, requested: Attributes) -> Decision:
+    match (requested.subresource, requested.verb):
         case ("", "create" | "update" | "patch") | ("status", "update" | "patch"):
             return ALLOW
         case ("", "get" | "list" | "watch"):
-            if asked.name == node:
+            if requested.name == node:
                 return ALLOW
-            if not asked.name:
+            if not requested.name:
                 return Decision(
                     False, f"node '{node}' cannot read all nodes, only its own Node object"
                 )
             return Decision(
-                False, f"node '{node}' cannot read '{asked.name}', only its own Node object"
+                False, f"node '{node}' cannot read '{requested.name}', only its own Node object"
             )
     return DENY

@@ -144,7 +144,7 @@ def _signers(pod: Object) -> Iterator[str]:
 
 def _allowed(write: Write, authorizer: Authorizer, what: str, resource: str, name: str) -> bool:
     """Whether RBAC allows nodes to request audiences that their pods do not declare."""
-    asked = Attributes(
+    attributes = Attributes(
         write.user,
         f"request-serviceaccounts-{what}",
         is_resource=True,
@@ -153,4 +153,4 @@ def _allowed(write: Write, authorizer: Authorizer, what: str, resource: str, nam
         namespace=write.namespace,
         name=name,
     )
-    return authorizer.authorize(asked).allowed
+    return authorizer.authorize(attributes).allowed

@@ -17,7 +17,7 @@ from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
 from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
 
-REMEMBERED = 1024
+CACHE_SIZE = 1024
 """Tokens whose signatures are not verified again."""
 
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
@@ -51,7 +51,7 @@ class TokenKeys:
         claims = self._verified.get(token)
         if claims is None:
             claims = self._verify(token)
-            if len(self._verified) >= REMEMBERED:
+            if len(self._verified) >= CACHE_SIZE:
                 self._verified.clear()
             self._verified[token] = claims
         return claims

@@ -50,20 +50,20 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
 
     async def Get(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
         path = await self._object_path(context, request, request.subresource)
-        return await self._ask(context, "GET", path)
+        return await self._request(context, "GET", path)
 
     async def Create(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
         if request.subresource:
             path = await self._object_path(context, request, request.subresource)
         else:
             path = (await self._resource(context, request)).kind.path(request.namespace)
-        return await self._ask(
+        return await self._request(
             context, "POST", path, request.object, query=_dry_run(request.dry_run)
         )
 
     async def Update(self, request: Any, context: Any) -> cluster_pb2.ObjectResponse:
         path = await self._object_path(context, request, request.subresource)
-        return await self._ask(
+        return await self._request(
             context, "PUT", path, request.object, query=_dry_run(request.dry_run)
         )
 
@@ -72,7 +72,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         patch_type = _PATCH_TYPES.get(request.type)
         if patch_type is None:
             await status_codes.abort(context, errors.BadRequest("unknown patch type"))
-        return await self._ask(
+        return await self._request(
             context,
             "PATCH",
             path,
@@ -90,7 +90,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             options["propagationPolicy"] = request.propagation_policy
         if request.uid:
             options["preconditions"] = {"uid": request.uid}
-        return await self._ask(context, "DELETE", path, orjson.dumps(options))
+        return await self._request(context, "DELETE", path, orjson.dumps(options))
 
     async def List(self, request: Any, context: Any) -> cluster_pb2.ListResponse:
         resource = await self._resource(context, request)
@@ -149,7 +149,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             text = "the watch was cut off: its client read too slowly, or the server failed"
             await status_codes.abort(context, errors.TooManyRequests(text))
 
-    async def _ask(
+    async def _request(
         self,
         context: Any,
         method: str,
@@ -187,14 +187,14 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             await status_codes.abort(context, errors.BadRequest("name is required"))
         return resource.kind.path(request.namespace, request.name, subresource)
 
-    async def _authorize(self, context: Any, resource: Resource, asked: Any, verb: str) -> None:
+    async def _authorize(self, context: Any, resource: Resource, requested: Any, verb: str) -> None:
         """Raises ApiError, also for a resource without that verb."""
         query = {"watch": "true"} if verb == "watch" else {}
-        if asked.field_selector:
-            query["fieldSelector"] = asked.field_selector
+        if requested.field_selector:
+            query["fieldSelector"] = requested.field_selector
         request = ApiRequest(
             "GET",
-            resource.kind.path(asked.namespace),
+            resource.kind.path(requested.namespace),
             query,
             user=self._user_of(context),
             impersonated=_impersonated(context),

@@ -21,7 +21,7 @@ from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.custom import storage_prefix
-from podling.controlplane.apiserver.resources.webhook_conversion import AskWebhook
+from podling.controlplane.apiserver.resources.webhook_conversion import CallWebhook
 from podling.controlplane.apiserver.storage.interface import Storage, StorageError
 from podling.controlplane.apiserver.watch_cache.kind_cache import prefix_end
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
@@ -50,7 +50,7 @@ class DefinitionDependencies:
     catalogue: Catalogue
     user: User
     """In whose name it writes."""
-    ask: AskWebhook
+    call_webhook: CallWebhook
     new_id: IdSource
     heavy: HeavyWork
     backoff: Callable[[], Backoff]
@@ -75,7 +75,7 @@ class DefinitionController:
         self._queue: asyncio.PriorityQueue[tuple[int, str]] = asyncio.PriorityQueue()
         self._emptying: set[str] = set()
         self._served = ServedDefinitions(
-            dependencies.catalogue, dependencies.ask, dependencies.new_id, self._enqueue
+            dependencies.catalogue, dependencies.call_webhook, dependencies.new_id, self._enqueue
         )
         self._cache.add_index(self._served, [self._definitions])
 

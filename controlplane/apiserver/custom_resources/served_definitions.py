@@ -9,7 +9,7 @@ from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.custom import resources_of
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.resources.webhook_conversion import (
-    AskWebhook,
+    CallWebhook,
     WebhookConversion,
 )
 from podling.kube import kinds
@@ -45,10 +45,10 @@ class ServedDefinitions:
     """Implements the watch cache's `Index`."""
 
     def __init__(
-        self, catalogue: Catalogue, ask: AskWebhook, new_id: IdSource, on_write: OnWrite
+        self, catalogue: Catalogue, call_webhook: CallWebhook, new_id: IdSource, on_write: OnWrite
     ) -> None:
         self._catalogue = catalogue
-        self._ask = ask
+        self._call_webhook = call_webhook
         self._new_id = new_id
         self._on_write = on_write
         self._served: dict[str, Served] = {}
@@ -116,7 +116,7 @@ class ServedDefinitions:
         conversion = crd["spec"].get("conversion") or {}
         if conversion.get("strategy") != "Webhook":
             return None
-        return WebhookConversion(conversion["webhook"], self._ask, self._new_id)
+        return WebhookConversion(conversion["webhook"], self._call_webhook, self._new_id)
 
 
 def _described(crd: Object) -> object:

@@ -62,7 +62,7 @@ def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> N
         _check_name(metadata, name)
 
 
-def begin(obj: Object, *, uid: str, now: float) -> None:
+def init_metadata(obj: Object, *, uid: str, now: float) -> None:
     """Make a body into a new object: what the server owns is the server's."""
     metadata = obj["metadata"]
     if str(metadata.get("resourceVersion") or "0") != "0":
@@ -73,7 +73,7 @@ def begin(obj: Object, *, uid: str, now: float) -> None:
     metadata["creationTimestamp"] = timestamps.format_time(now)
 
 
-def carry(new: Object, old: Object) -> None:
+def keep_server_fields(new: Object, old: Object) -> None:
     """Put the server's metadata of `old` into `new`, whatever `new` says about it."""
     metadata = new["metadata"]
     for field in _SERVER_OWNED:

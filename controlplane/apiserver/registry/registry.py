@@ -73,7 +73,7 @@ _NO_HOOK = NoHook()
 LeaseFor = Callable[[Kind], Awaitable[int]]
 
 #: The object as the watch cache has it, perhaps an older state and without its lease; or None.
-Remembered = Callable[[Resource, str, str], KeyValue | None]
+CacheLookup = Callable[[Resource, str, str], KeyValue | None]
 
 #: The old object, which is its own, to the new one.
 Change = Callable[[Object], Object]
@@ -130,7 +130,7 @@ class RegistryDependencies:
     quota: ResourceQuota
     hooks: Mapping[Kind, WriteHook]
     lease_for: LeaseFor
-    remembered: Remembered
+    cached: CacheLookup
     clock: WallClock
     ids: IdSource
     rng: Random
@@ -141,17 +141,17 @@ class Registry:
     """Reads and writes single objects of all kinds; raises ApiError or StorageError."""
 
     def __init__(self, parts: RegistryDependencies) -> None:
-        self._parts = parts
+        self._dependencies = parts
         self._storage = parts.storage
         self._heavy = parts.heavy
 
     def call(self, user: User, options: WriteOptions | None = None, agent: str = SELF) -> Call:
-        return Call(user, self._parts.clock(), options or WriteOptions(), agent=agent)
+        return Call(user, self._dependencies.clock(), options or WriteOptions(), agent=agent)
 
     async def admit(self, admission: Admission) -> None:
         """Run all plug-ins on a request that stores nothing."""
-        await self._parts.admission.mutate(admission)
-        await self._parts.admission.validate(admission)
+        await self._dependencies.admission.mutate(admission)
+        await self._dependencies.admission.validate(admission)
 
     async def get(self, resource: Resource, namespace: str, name: str) -> KeyValue:
         """The object as the store holds it now."""
@@ -170,7 +170,7 @@ class Registry:
         for _ in range(NAME_ATTEMPTS):
             candidate = orjson.loads(template)
             base = candidate["metadata"]["generateName"]
-            name = generated_names.generate(base, self._parts.rng)
+            name = generated_names.generate(base, self._dependencies.rng)
             candidate["metadata"]["name"] = name
             try:
                 return await self._create(resource, namespace, candidate, call)
@@ -180,7 +180,7 @@ class Registry:
 
     async def _create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
         strategy, name = resource.strategy, meta.name(obj)
-        object_meta.begin(obj, uid=self._parts.ids(), now=call.now)
+        object_meta.init_metadata(obj, uid=self._dependencies.ids(), now=call.now)
         obj = await self._heavy.run(call.weight, _manage, resource, obj, None, call, "")
         admission = Admission(
             CREATE,
@@ -192,10 +192,10 @@ class Registry:
             call.user,
             dry_run=call.options.dry_run,
         )
-        await self._parts.admission.mutate(admission)
+        await self._dependencies.admission.mutate(admission)
         await self._heavy.run(call.weight, _finish_create, resource.kind, strategy, obj, call)
         call.warn(filter(None, (resource.warning,)))
-        await self._parts.admission.validate(admission)
+        await self._dependencies.admission.validate(admission)
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:
             raise errors.AlreadyExists(kind=resource.kind, name=name)
@@ -255,8 +255,8 @@ class Registry:
     ) -> tuple[KeyValue, bool]:
         """What a first attempt works on, and whether that is surely the newest state."""
         # A dry run is never put to the test, and what a hook reserves is not for trying.
-        if not dry_run and resource.kind not in self._parts.hooks:
-            found = self._parts.remembered(resource, namespace, name)
+        if not dry_run and resource.kind not in self._dependencies.hooks:
+            found = self._dependencies.cached(resource, namespace, name)
             if found is not None:
                 return found, False
         return await self.get(resource, namespace, name), True
@@ -267,7 +267,7 @@ class Registry:
         strategy, name = resource.strategy, meta.name(old)
         object_meta.check_identity(resource.kind, new, meta.namespace(old), name)
         object_meta.check_uid(resource.kind, new, old)
-        object_meta.carry(new, old)
+        object_meta.keep_server_fields(new, old)
         new = await self._heavy.run(call.weight, _manage, resource, new, old, call, subresource)
         admission = Admission(
             UPDATE,
@@ -280,11 +280,11 @@ class Registry:
             subresource,
             call.options.dry_run,
         )
-        await self._parts.admission.mutate(admission)
+        await self._dependencies.admission.mutate(admission)
         await self._heavy.run(
             call.weight, _finish_update, resource.kind, strategy, new, old, call, subresource
         )
-        await self._parts.admission.validate(admission)
+        await self._dependencies.admission.validate(admission)
         return admission
 
     async def _replace(
@@ -335,8 +335,8 @@ class Registry:
         admission = Admission(
             DELETE, resource.kind, *names, None, old, call.user, dry_run=options.dry_run
         )
-        await self._parts.admission.mutate(admission)
-        await self._parts.admission.validate(admission)
+        await self._dependencies.admission.mutate(admission)
+        await self._dependencies.admission.validate(admission)
         if resource.strategy.orphans and not options.propagation_policy:
             options = deletion.orphaning(old, options)
             call.warn(filter(None, [resource.strategy.orphan_warning]))
@@ -374,7 +374,7 @@ class Registry:
         kv: KeyValue | None = None,
     ) -> WriteResult:
         """Compare-and-swap `obj` in the place of `kv`, or of nothing."""
-        old, quota, dry_run = admission.old, self._parts.quota, call.options.dry_run
+        old, quota, dry_run = admission.old, self._dependencies.quota, call.options.dry_run
         reservation = await self._hook(resource).reserve(obj, old, dry_run=dry_run)
         key = resource.storage_key(meta.namespace(obj), meta.name(obj))
         expected = kv.mod_revision if kv else 0
@@ -384,7 +384,7 @@ class Registry:
             same = (current.mod_revision if current else 0) == expected
             return WriteResult(same, expected, None if same else current)
         try:
-            lease = await self._parts.lease_for(resource.kind)
+            lease = await self._dependencies.lease_for(resource.kind)
             value = await self._heavy.run(call.weight, _dump, resource.kind, obj, kv)
             patient = old is not None and resource.strategy.can_wait(obj, old)
             result = await quota.put(admission, Put(key, value, expected, lease), patient=patient)
@@ -397,7 +397,7 @@ class Registry:
         return result
 
     def _hook(self, resource: Resource) -> WriteHook:
-        return self._parts.hooks.get(resource.kind, _NO_HOOK)
+        return self._dependencies.hooks.get(resource.kind, _NO_HOOK)
 
 
 def _check_version(kind: Kind, strategy: Strategy, new: Object, old: Object) -> None:

@@ -76,9 +76,9 @@ class ServiceAccount:
 
 def mounts_token(spec: Object, account: Object) -> bool:
     """The pod's field decides, else the account's; the default is true."""
-    for said in (spec, account):
-        if said.get("automountServiceAccountToken") is not None:
-            return bool(said["automountServiceAccountToken"])
+    for configured in (spec, account):
+        if configured.get("automountServiceAccountToken") is not None:
+            return bool(configured["automountServiceAccountToken"])
     return True
 
 

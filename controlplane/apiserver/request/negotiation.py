@@ -172,8 +172,8 @@ def _match(clause: _Clause, shapes: frozenset[Shape], offered: Iterable[str]) ->
     return None
 
 
-def _offered_type(asked: str, offered: Iterable[str]) -> str | None:
+def _offered_type(requested: str, offered: Iterable[str]) -> str | None:
     for media_type in offered:
-        if asked in (media_type, "*/*", media_type.partition("/")[0] + "/*"):
+        if requested in (media_type, "*/*", media_type.partition("/")[0] + "/*"):
             return media_type
     return None

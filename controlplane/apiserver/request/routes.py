@@ -37,7 +37,7 @@ _VERBS = {
 #: What follows `/namespaces/NAME/` and is a part of the namespace itself, not a resource in it.
 _NAMESPACE_SUBRESOURCES = frozenset({"status", "finalize"})
 _SELECTOR_MAX = 1024
-"""Characters of a field selector in which a name is looked for, before the request is authorised."""
+"""Characters of a field selector in which a name is looked for, before authorisation."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,17 +10,19 @@ from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 #: `clientConfig` and review -> the answer. It is waited for. Raises WebhookError.
-AskWebhook = Callable[[Mapping[str, Any], Object], Any]
+CallWebhook = Callable[[Mapping[str, Any], Object], Any]
 
 
 class WebhookConversion:
     """Of one definition. Every call waits for another server: see `heavy_work.WAITS`."""
 
-    def __init__(self, webhook: Mapping[str, Any], ask: AskWebhook, new_id: IdSource) -> None:
+    def __init__(
+        self, webhook: Mapping[str, Any], call_webhook: CallWebhook, new_id: IdSource
+    ) -> None:
         """`webhook` is the definition's `spec.conversion.webhook`."""
         self._client: Mapping[str, Any] = webhook["clientConfig"]
         self._versions: Sequence[str] = webhook["conversionReviewVersions"]
-        self._ask = ask
+        self._call_webhook = call_webhook
         self._new_id = new_id
 
     def __call__(self, objects: Sequence[Object], api_version: str) -> list[Object]:
@@ -33,7 +35,7 @@ class WebhookConversion:
             return list(objects)
         try:
             review = conversion.review_request(others, api_version, self._versions, self._new_id())
-            done = iter(conversion.converted(review, self._ask(self._client, review)))
+            done = iter(conversion.converted(review, self._call_webhook(self._client, review)))
         except conversion.ConversionError as error:
             raise errors.InternalError(str(error)) from error
         except WebhookError as error:

@@ -68,12 +68,12 @@ class RestDocuments:
 
 def _response(document: Document, request: ApiRequest) -> ApiResponse:
     headers = {"ETag": document.etag, "Vary": "Accept"}
-    asked_for, digest = request.query.get("hash"), document.etag.strip('"')
-    if asked_for and asked_for != digest:
+    requested_hash, digest = request.query.get("hash"), document.etag.strip('"')
+    if requested_hash and requested_hash != digest:
         # The content has changed since the client got this address.
         there = f"{request.path}?hash={digest}"
         return ApiResponse(301, content_type=document.content_type, headers={"Location": there})
-    if asked_for:
+    if requested_hash:
         headers["Cache-Control"] = FOR_EVER
     if request.header("if-none-match") == document.etag:
         return ApiResponse(304, content_type=document.content_type, headers=headers)

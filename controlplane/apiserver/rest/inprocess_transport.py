@@ -27,7 +27,7 @@ class InProcessTransport:
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
         try:
             async with asyncio.timeout(timeout):
-                response = await self._ask(request)
+                response = await self._request(request)
                 body = response.body
                 if response.stream is not None:
                     body = await self._read_whole(response.stream)
@@ -38,7 +38,7 @@ class InProcessTransport:
     async def stream(self, request: HttpRequest, *, timeout: float) -> "InProcessStream":
         try:
             async with asyncio.timeout(timeout):
-                response = await self._ask(request)
+                response = await self._request(request)
         except TimeoutError:
             raise TransportError(f"no answer within {timeout:g} s") from None
         pipe = Pipe()
@@ -53,7 +53,7 @@ class InProcessTransport:
         self._closed = True
         await self._tasks.close()
 
-    async def _ask(self, request: HttpRequest) -> ApiResponse:
+    async def _request(self, request: HttpRequest) -> ApiResponse:
         if self._closed:
             raise TransportError("the transport is closed")
         return await self._handle(

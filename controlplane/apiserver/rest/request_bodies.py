@@ -67,7 +67,7 @@ class RequestBody:
         _check_encoding(request.headers.get("Content-Encoding", ""))
         if (request.content_length or 0) > bodies.MAX_BODY:
             raise errors.RequestEntityTooLarge(limit=bodies.MAX_BODY)
-        await self._ask_for_it()
+        await self._send_continue()
         body = bytearray()
         while piece := await self._next_piece():
             body += piece
@@ -79,11 +79,11 @@ class RequestBody:
     async def pieces(self) -> AsyncIterator[bytes]:
         """As it comes, however large and in whichever encoding."""
         if self._request.can_read_body:
-            await self._ask_for_it()
+            await self._send_continue()
             while piece := await self._next_piece():
                 yield piece
 
-    async def _ask_for_it(self) -> None:
+    async def _send_continue(self) -> None:
         if self._request.headers.get("Expect", "").lower() == "100-continue":
             await self._request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 

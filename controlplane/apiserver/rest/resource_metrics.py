@@ -45,12 +45,14 @@ class ResourceMetrics:
         nodes, revision = await self._select(NODE, "", ListOptions())
         if request.kind == POD_METRICS:
             pods, revision = await self._select(POD, request.namespace, selected)
-            asked = {(pod.get("spec") or {}).get("nodeName") for pod in pods}
-            summaries = await self._ask([node for node in nodes if meta.name(node) in asked])
+            requested = {(pod.get("spec") or {}).get("nodeName") for pod in pods}
+            summaries = await self._request(
+                [node for node in nodes if meta.name(node) in requested]
+            )
             found = list(_pod_metrics(pods, summaries))
         else:
             nodes, revision = await self._select(NODE, "", selected)
-            found = list(_node_metrics(nodes, await self._ask(nodes)))
+            found = list(_node_metrics(nodes, await self._request(nodes)))
         if not request.name:
             entries = [Encoded(b"", 0, orjson.dumps(each), 0, {}, {}) for each in found]
             body = b"".join(rendering.render_list(request.form, Page(entries, revision)))
@@ -66,11 +68,13 @@ class ResourceMetrics:
         page = await self._lists.page(self._catalogue.of(kind), namespace, options)
         return [entry.decode() for entry in page.entries], page.revision
 
-    async def _ask(self, nodes: list[Object]) -> dict[str, Object]:
+    async def _request(self, nodes: list[Object]) -> dict[str, Object]:
         """Each node's report, by node name."""
         async with TaskSet("resource-metrics") as tasks:
-            asked = [tasks.spawn(self._summary(node), name="ask") for node in nodes]
-            answers = dict(zip(map(meta.name, nodes), [await task for task in asked], strict=True))
+            requested = [tasks.spawn(self._summary(node), name="ask") for node in nodes]
+            answers = dict(
+                zip(map(meta.name, nodes), [await task for task in requested], strict=True)
+            )
         return {name: answer for name, answer in answers.items() if answer}
 
     async def _summary(self, node: Object) -> Object:

@@ -24,8 +24,8 @@ from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.server_leases import lease_keys, slice_plan
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import LeaseTimings, OwnLease
-from podling.controlplane.apiserver.server_leases.silence import Silence
 from podling.controlplane.apiserver.server_leases.slice_plan import Create, Remove, Replace, Write
+from podling.controlplane.apiserver.server_leases.stale_leases import StaleLeases
 from podling.controlplane.apiserver.storage.interface import Storage, StorageError
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.kinds import ENDPOINT_SLICE
@@ -41,7 +41,7 @@ TRY_SECONDS = 2.0
 """How long one try may take: a second one must still come before the lease ends."""
 LATER_SECONDS = 1.0
 """After the start, while nodes register, before writing what nothing waits for."""
-FAILURES_SAID = 3
+FAILURES_LOGGED = 3
 """Failures in a row after which one is logged, once: a store may change its leader before."""
 SILENT_LEASES = 3
 """Lengths of a lease for which a key may exist that is not renewed."""
@@ -58,7 +58,7 @@ Plan = Callable[[Collection[Endpoint], Iterable[Object]], list[Write]]
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class PublishedKind:
     """Objects of one kind that list the servers that live."""
 
     registry: Registry
@@ -119,22 +119,22 @@ class EndpointReconciler:
         timings: LeaseTimings,
         storage: Storage,
         cache: WatchCache,
-        told: Sequence[Told],
-        told_later: Sequence[Told],
+        published: Sequence[PublishedKind],
+        deferred: Sequence[PublishedKind],
         backoff: Backoff,
         on_death: OnDeath,
     ) -> None:
-        """`told_later`: what neither the start nor the shutdown waits for."""
+        """`deferred`: what neither the start nor the shutdown waits for."""
         self.tried = asyncio.Event()
         """Set after the first attempt, even a failed one: a full store can still be read."""
         self._own = own
         self._timings = timings
         self._storage = storage
         self._cache = cache
-        self._told = told
-        self._told_later = told_later
+        self._published = published
+        self._deferred = deferred
         self._backoff = backoff
-        self._silence = Silence(timings.renewal, SILENT_LEASES * timings.length)
+        self._stale_leases = StaleLeases(timings.renewal, SILENT_LEASES * timings.length)
         self._tasks = TaskSet("endpoint-reconciler", on_death)
 
     async def start(self) -> None:
@@ -153,17 +153,17 @@ class EndpointReconciler:
     async def announce(self) -> None:
         """Raises ApiError, StorageError or TimeoutError."""
         await self._own.renew()
-        await self._reconcile(self._told, {self._own.endpoint})
+        await self._reconcile(self._published, {self._own.endpoint})
 
     async def withdraw(self) -> None:
         """The reverse of `announce`."""
         await self._own.remove()
-        await self._reconcile(self._told, set())
+        await self._reconcile(self._published, set())
 
     async def report(self) -> None:
         """Reconcile what nothing waits for. Raises as `announce` does."""
-        if self._told_later:
-            await self._reconcile(self._told_later, {self._own.endpoint})
+        if self._deferred:
+            await self._reconcile(self._deferred, {self._own.endpoint})
 
     async def _run(self) -> None:
         failures = 0
@@ -175,7 +175,7 @@ class EndpointReconciler:
             why = why or await _try(self.report, TRY_SECONDS)
             if why:
                 failures += 1
-                if failures == FAILURES_SAID:
+                if failures == FAILURES_LOGGED:
                     log.warning("the addresses of the API servers are not up to date: %s", why)
                 await asyncio.sleep(self._backoff.next())
             else:
@@ -184,12 +184,12 @@ class EndpointReconciler:
                 now = asyncio.get_running_loop().time()
                 await asyncio.sleep(next_beat(now, self._timings.renewal) - now)
 
-    async def _reconcile(self, told: Sequence[Told], surely: Set[Endpoint]) -> None:
+    async def _reconcile(self, published: Sequence[PublishedKind], surely: Set[Endpoint]) -> None:
         for _ in range(ATTEMPTS):
-            found = [each.read() for each in told]
+            found = [each.read() for each in published]
             living = surely | await self._living()
             try:
-                for each, objects in zip(told, found, strict=True):
+                for each, objects in zip(published, found, strict=True):
                     for write in each.plan(living, objects):
                         await each.write(write)
                 return
@@ -205,7 +205,7 @@ class EndpointReconciler:
             for kv in found
             if (endpoint := lease_keys.parse(kv.key, self._own.endpoint.port)) is not None
         }
-        for kv in self._silence.look(servers, asyncio.get_running_loop().time()):
+        for kv in self._stale_leases.look(servers, asyncio.get_running_loop().time()):
             log.warning(
                 "removing %s: it is not renewed, and its lease does not expire",
                 kv.key.decode(),

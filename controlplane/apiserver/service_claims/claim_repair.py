@@ -13,7 +13,7 @@ import orjson
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
 from podling.controlplane.apiserver.service_claims.service_addresses import (
-    Claims,
+    AddressClaims,
     ServiceRange,
     address_of,
     claim_key,
@@ -37,7 +37,7 @@ class ClaimRepair:
 
     def __init__(
         self,
-        claims: Claims,
+        claims: AddressClaims,
         node_ports: NodePorts,
         cache: WatchCache,
         services: Resource,

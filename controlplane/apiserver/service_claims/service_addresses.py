@@ -65,7 +65,7 @@ class ServiceRange:
 
 
 @dataclass(frozen=True, slots=True)
-class Claims:
+class AddressClaims:
     """The claims in the store."""
 
     storage: Storage
@@ -135,7 +135,7 @@ def address_of(service: Object | None) -> str:
 class ServiceAddresses:
     """Implements write_hooks.WriteHook for Services."""
 
-    def __init__(self, claims: Claims, service_range: ServiceRange, rng: Random) -> None:
+    def __init__(self, claims: AddressClaims, service_range: ServiceRange, rng: Random) -> None:
         self._claims = claims
         self._range = service_range
         self._rng = rng
@@ -207,7 +207,7 @@ class ServiceAddresses:
 class _Taken:
     """The reservation of one address, and of the one that is free once the write is done."""
 
-    def __init__(self, claims: Claims, service: Object, taken: str, had: str) -> None:
+    def __init__(self, claims: AddressClaims, service: Object, taken: str, had: str) -> None:
         self._claims = claims
         self._service = service
         self._taken = taken

@@ -46,8 +46,8 @@ class ServiceNodePorts:
         self._ports = ports
 
     async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
-        had, asked = ports_of(old), ports_of(new)
-        wanted = asked - had
+        had, requested = ports_of(old), ports_of(new)
+        wanted = requested - had
         for port in sorted(wanted):
             if port not in RANGE:
                 raise _invalid(
@@ -66,7 +66,7 @@ class ServiceNodePorts:
         for places, number in zip(missing, drawn, strict=True):
             for holder, field in places:
                 holder[field] = number
-        return _Taken(self._ports, wanted | set(drawn), had - asked)
+        return _Taken(self._ports, wanted | set(drawn), had - requested)
 
     async def released(self, old: Object) -> None:
         await self._ports.release(ports_of(old))

@@ -103,30 +103,30 @@ class EtcdEndpoints:
         for member in members:
             await member.channel.close()
 
-    async def read(self, ask: Callable[[EtcdMember], Awaitable[T]]) -> T:
+    async def read(self, rpc: Callable[[EtcdMember], Awaitable[T]]) -> T:
         """Raises the AioRpcError of the member that was tried last."""
         *others, last = self.in_turn()
         for member in others:
             try:
                 async with asyncio.timeout(self._config.patience):
-                    return await self._ask_one(member, ask)
+                    return await self._call_one(member, rpc)
             except TimeoutError:
                 continue
             except grpc.aio.AioRpcError as error:
                 if error.code() not in NO_ANSWER:
                     raise
-        return await self._ask_one(last, ask)
+        return await self._call_one(last, rpc)
 
-    async def write(self, ask: Callable[[EtcdMember], Awaitable[T]]) -> T:
+    async def write(self, rpc: Callable[[EtcdMember], Awaitable[T]]) -> T:
         """Raises the AioRpcError of the member that was tried last."""
         *others, last = self.in_turn()
         for member in others:
             try:
-                return await self._ask_one(member, ask)
+                return await self._call_one(member, rpc)
             except grpc.aio.AioRpcError as error:
                 if not _never_left(error):
                     raise
-        return await self._ask_one(last, ask)
+        return await self._call_one(last, rpc)
 
     def in_turn(self) -> list[EtcdMember]:
         """All members: the next one first, those that did not answer lately last."""
@@ -139,9 +139,9 @@ class EtcdEndpoints:
         """It did not answer; the others come first for a while."""
         member.avoided_until = asyncio.get_running_loop().time() + AVOID_SECONDS
 
-    async def _ask_one(self, member: EtcdMember, ask: Callable[[EtcdMember], Awaitable[T]]) -> T:
+    async def _call_one(self, member: EtcdMember, rpc: Callable[[EtcdMember], Awaitable[T]]) -> T:
         try:
-            return await ask(member)
+            return await rpc(member)
         except grpc.aio.AioRpcError as error:
             if error.code() in NO_ANSWER:
                 self.avoid(member)

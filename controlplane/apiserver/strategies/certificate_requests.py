@@ -198,13 +198,13 @@ class CertificateSigningRequestStrategy(DeclaredStrategy):
         """The server sets the requesting user."""
         super().prepare_create(obj, context)
         spec, user = section(obj, "spec"), context.user
-        asked_by = {
+        requester = {
             "username": user.name,
             "uid": user.uid,
             "groups": list(user.groups),
             "extra": {name: list(found) for name, found in user.extra.items()},
         }
-        for field, found in asked_by.items():
+        for field, found in requester.items():
             spec.pop(field, None)
             if found:
                 spec[field] = found

@@ -134,10 +134,13 @@ def validate_claim(spec: Object, path: str) -> list[FieldError]:
 def default_claim(spec: Object) -> None:
     for request in items(spec.get("devices") or {}, "requests"):
         exactly = request.get("exactly")
-        for asked in (*([] if exactly is None else [exactly]), *items(request, "firstAvailable")):
-            fill_zero(asked, "allocationMode", EXACT_COUNT)
-            if asked["allocationMode"] == EXACT_COUNT:
-                fill_zero(asked, "count", 1)
+        for requested in (
+            *([] if exactly is None else [exactly]),
+            *items(request, "firstAvailable"),
+        ):
+            fill_zero(requested, "allocationMode", EXACT_COUNT)
+            if requested["allocationMode"] == EXACT_COUNT:
+                fill_zero(requested, "count", 1)
 
 
 _RESULT = (

@@ -148,8 +148,12 @@ def _requests_of_all(spec: Object) -> None:
     if not resources:
         return
     with suppress(ValueError):  # reported by validation
-        asked = {name: str(each) for name, each in total(spec, "requests").items()}
-        wanted = {**(resources.get("limits") or {}), **asked, **(resources.get("requests") or {})}
+        requested = {name: str(each) for name, each in total(spec, "requests").items()}
+        wanted = {
+            **(resources.get("limits") or {}),
+            **requested,
+            **(resources.get("requests") or {}),
+        }
         requests = {name: wanted[name] for name in wanted if _is_shared(name)}
         if requests:
             resources["requests"] = requests

@@ -36,7 +36,7 @@ STATIC_SUFFIX = ".static.k8s.io"
 FORM = "; desired format: https://host[/path]"
 """Of a URL."""
 
-_NEVER_ASKED = {
+_NEVER_CALLED = {
     "authentication.k8s.io": ("selfsubjectreviews", "tokenreviews"),
     "authorization.k8s.io": (
         "localsubjectaccessreviews", "selfsubjectaccessreviews", "selfsubjectrulesreviews",
@@ -184,7 +184,7 @@ class _WebhookStrategy(DeclaredStrategy):
             for place, rule in enumerate(items(hook, "rules"))
             for group in rule.get("apiGroups") or ()
             for resource in rule.get("resources") or ()
-            if resource in _NEVER_ASKED.get(group, ()) and "*" not in rule["resources"]
+            if resource in _NEVER_CALLED.get(group, ()) and "*" not in rule["resources"]
         ]
 
 

@@ -100,7 +100,7 @@ class WatchCache:
         self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
         """Heap of (revision, number, who waits for it)."""
         self._numbers = itertools.count()
-        self._somebody_waits = asyncio.Event()
+        self._has_waiters = asyncio.Event()
         self._follow_catalogue()
         catalogue.subscribe(self._follow_catalogue)
 
@@ -111,7 +111,7 @@ class WatchCache:
 
     async def start(self) -> None:
         self._tasks.spawn(self._feed(), name="feed")
-        self._tasks.spawn(self._ask_for_progress(), name="progress")
+        self._tasks.spawn(self._poll_progress(), name="progress")
         self._tasks.spawn(self._encode(), name="encode")
 
     async def stop(self) -> None:
@@ -170,7 +170,7 @@ class WatchCache:
             return
         arrived: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._waiting, (revision, next(self._numbers), arrived))
-        self._somebody_waits.set()
+        self._has_waiters.set()
         await arrived
 
     async def encoded(self, resource: Resource) -> None:
@@ -329,15 +329,15 @@ class WatchCache:
             if not arrived.done():
                 arrived.set_result(None)
 
-    async def _ask_for_progress(self) -> None:
+    async def _poll_progress(self) -> None:
         while True:
-            await self._somebody_waits.wait()
+            await self._has_waiters.wait()
             while any(not arrived.done() for _, _, arrived in self._waiting):
                 if self._watch is not None:
                     await self._request_progress(self._watch)
                 await asyncio.sleep(PROGRESS_PERIOD)
             self._waiting.clear()
-            self._somebody_waits.clear()
+            self._has_waiters.clear()
 
     async def _request_progress(self, watch: Watch) -> None:
         try:

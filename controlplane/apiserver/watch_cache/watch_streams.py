@@ -136,13 +136,13 @@ class _WatchStream:
             sink.write(self.form.error(errors.Expired(str(error))))
             return
         try:
-            await self._tell(beginning, sink)
+            await self._send_initial(beginning, sink)
             await self._live(beginning, ends_at)
         finally:
             self._streams.leave(self.resource, beginning.watcher)
-        self._say_farewell(beginning, sink)
+        self._finish(beginning, sink)
 
-    async def _tell(self, beginning: _Beginning, sink: Sink) -> None:
+    async def _send_initial(self, beginning: _Beginning, sink: Sink) -> None:
         """Everything before the watch is live."""
         watcher = beginning.watcher
         for change in beginning.changes:
@@ -176,7 +176,7 @@ class _WatchStream:
         if self.options.allow_watch_bookmarks and self._streams.revision >= beginning.revision:
             beginning.watcher.write_bookmark(self._streams.revision)
 
-    def _say_farewell(self, beginning: _Beginning, sink: Sink) -> None:
+    def _finish(self, beginning: _Beginning, sink: Sink) -> None:
         match beginning.watcher.ended:
             case End.SLOW:
                 sink.abort()

@@ -57,7 +57,7 @@ async def find_cluster(
     loop = asyncio.get_running_loop()
     deadline = loop.time() + timeout
     while True:
-        answers = await asyncio.gather(*(_ask(each, tls) for each in others.peer_urls))
+        answers = await asyncio.gather(*(_request(each, tls) for each in others.peer_urls))
         found = [each for each in answers if isinstance(each, Found)]
         newest = max(found, key=lambda each: each.membership.version, default=None)
         if newest is not None and (me := newest.membership.find(own_peer_urls)):
@@ -67,7 +67,7 @@ async def find_cluster(
         await asyncio.sleep(RETRY)
 
 
-async def _ask(url: str, tls: PeerTls | None) -> Found | str:
+async def _request(url: str, tls: PeerTls | None) -> Found | str:
     """What the member there knows, or why it did not say."""
     try:
         async with open_channel(url, tls) as channel, asyncio.timeout(CALL_TIMEOUT):

@@ -109,7 +109,7 @@ class PeerLink:
                 reason = await self._session()
             except grpc.aio.AioRpcError as error:
                 reason = reason_of(error)
-                if _says_removed(error):
+                if _reports_removal(error):
                     self._events.removed(self._peer)
             except (wire.UnknownMessage, TimeoutError) as error:
                 reason = reason_of(error)
@@ -250,7 +250,7 @@ def _size(message: Message) -> int:
     return 64
 
 
-def _says_removed(error: grpc.aio.AioRpcError) -> bool:
+def _reports_removal(error: grpc.aio.AioRpcError) -> bool:
     return (REFUSED_KEY, REMOVED) in tuple(error.trailing_metadata() or ())
 
 

@@ -6,7 +6,7 @@ from podling import __version__
 from podling.aiokit import components, ids, logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
@@ -31,7 +31,7 @@ NAME = "apiserver"
 
 
 def run(settings: ApiServerSettings) -> int:
-    """Run the API server until it is signalled to stop; returns the exit code. Raises LauncherError."""
+    """Run the API server until a signal stops it; returns the exit code. Raises LauncherError."""
     logs.configure(NAME)
     tls = apiserver_certificates.serving_files(settings, system_wall_clock)
     callers = authentication_files.read(settings.authentication, settings.cert_dir)
@@ -40,17 +40,17 @@ def run(settings: ApiServerSettings) -> int:
 
 
 async def _serve(config: ApiServerConfig, etcd: EtcdConfig) -> int:
-    stop = Stop()
+    stop = Shutdown()
     registry = CollectorRegistry()
     ProcessCollector(registry=registry)
     storage = EtcdStorage(etcd)
-    surroundings = ApiServerDependencies(
+    dependencies = ApiServerDependencies(
         system_wall_clock, ids.random_uuid, ids.system_rng(), registry, stop.fail
     )
     parts: list[Component] = [
         LoopLag(registry),
         storage,
-        ApiServer(config, storage, surroundings),
+        ApiServer(config, storage, dependencies),
         ScheduledCollector(registry),
         SystemdNotifier(),
     ]

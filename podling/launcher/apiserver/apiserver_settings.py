@@ -157,14 +157,14 @@ def _files(
 
 
 def _advertised(flags: ApiServerFlags) -> str:
-    """Where the other parts of the cluster find this server, in the form that all servers publish."""
+    """Where other components find this server, in the form that all servers publish."""
     bound = ipaddress.ip_address(flags.bind_address)
     if flags.advertise_address:
         _check_address("advertise-address", flags.advertise_address)
         advertised = ipaddress.ip_address(flags.advertise_address)
         if advertised.is_unspecified:
             raise SettingsError(
-                f"--advertise-address: no client can connect to {flags.advertise_address}; name the "
+                f"--advertise-address: clients cannot reach {flags.advertise_address}; name the "
                 "address that others use"
             )
         return str(advertised)

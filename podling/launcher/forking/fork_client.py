@@ -32,36 +32,36 @@ class ForkClient:
 
     def start(self, name: str) -> int:
         """Fork the cluster's process of that name; returns its pid."""
-        answer, _ = self._ask({"op": "start", "name": name})
+        answer, _ = self._request({"op": "start", "name": name})
         return int(answer["pid"])
 
     def ensure_credentials(self) -> list[str]:
         """Have those written that are missing; returns messages for the user."""
-        answer, _ = self._ask({"op": "credentials"})
+        answer, _ = self._request({"op": "credentials"})
         return list(answer["messages"])
 
     def listen(self, address: str, port: int) -> socket.socket:
         """The TCP listener of a service address, shared with all processes that request it."""
-        _, descriptors = self._ask({"op": "listen", "address": address, "port": port})
+        _, descriptors = self._request({"op": "listen", "address": address, "port": port})
         if not descriptors:
             raise ForkServerError(f"no listener for {address}:{port} came with the answer")
         return socket.socket(fileno=descriptors[0])
 
     def release(self, address: str, port: int) -> None:
         """The service is gone: stop handing out its listener."""
-        self._ask({"op": "release", "address": address, "port": port})
+        self._request({"op": "release", "address": address, "port": port})
 
     def keep_warm(self, address: str) -> None:
         """Have a warm server at `address` for the next cluster of this user."""
-        self._ask({"op": "keep-warm", "address": address})
+        self._request({"op": "keep-warm", "address": address})
 
     def exit(self) -> None:
         """End the fork server; what it forked goes on."""
-        self._ask({"op": "exit"})
+        self._request({"op": "exit"})
 
     def ping(self) -> None:
         """Have it answer; a connection alone would prove little, the kernel accepts it."""
-        self._ask({"op": "ping"}, PING_TIMEOUT)
+        self._request({"op": "ping"}, PING_TIMEOUT)
 
     def answers(self) -> bool:
         """Whether it is there."""
@@ -71,7 +71,7 @@ class ForkClient:
             return False
         return True
 
-    def _ask(
+    def _request(
         self, request: dict[str, Any], timeout: float = TIMEOUT
     ) -> tuple[dict[str, Any], list[int]]:
         try:
@@ -100,7 +100,7 @@ def start_fork_server(
     lock = process_lock.take(layout.lock(NAME))
     descriptors = Descriptors(listener.fileno(), lock, tether)
     try:
-        if warm_server.ask(warm_server.address(), layout.root, descriptors):
+        if warm_server.request_fork(warm_server.address(), layout.root, descriptors):
             return None
         with layout.log(NAME).open("ab") as output:
             process = subprocess.Popen(

@@ -107,7 +107,7 @@ class ForkServer:
         wake_read, wake_write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(wake_write)
         signal.signal(signal.SIGCHLD, lambda *_: None)
-        signal.signal(signal.SIGTERM, lambda *_: self._ask_exit())
+        signal.signal(signal.SIGTERM, lambda *_: self._request_exit())
         with socket.socket(socket.AF_UNIX) as server, selectors.DefaultSelector() as selector:
             self._adopt()
             self._api_listener.set_open(self._is_api_served())
@@ -161,7 +161,7 @@ class ForkServer:
             self._processes.ended(name)
         return True
 
-    def _ask_exit(self) -> None:
+    def _request_exit(self) -> None:
         self._exit = True
 
     def _accept(self, server: socket.socket) -> None:

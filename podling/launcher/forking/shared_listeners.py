@@ -40,7 +40,7 @@ class SharedListeners:
         if frontend.protocol == "UDP":
             return addresses.listen(*frontend, shared=True)
         try:
-            answer, descriptors = await self._ask("listen", frontend)
+            answer, descriptors = await self._request("listen", frontend)
         except (FileNotFoundError, ConnectionRefusedError):  # There is no fork server.
             return addresses.listen(*frontend, shared=True)
         if "error" in answer:
@@ -52,9 +52,11 @@ class SharedListeners:
     async def release(self, frontend: Frontend) -> None:
         if frontend.protocol == "TCP":
             with contextlib.suppress(OSError):
-                await self._ask("release", frontend)
+                await self._request("release", frontend)
 
-    async def _ask(self, operation: str, frontend: Frontend) -> tuple[dict[str, Any], list[int]]:
+    async def _request(
+        self, operation: str, frontend: Frontend
+    ) -> tuple[dict[str, Any], list[int]]:
         request = {"op": operation, "address": frontend.address, "port": frontend.port}
         loop = asyncio.get_running_loop()
         with socket.socket(socket.AF_UNIX) as connection:

@@ -87,7 +87,7 @@ def address() -> str:
     return f"podling-fork-server-{digest[:32]}"
 
 
-def ask(address: str, root: Path, descriptors: Descriptors) -> int | None:
+def request_fork(address: str, root: Path, descriptors: Descriptors) -> int | None:
     """Have a fork server for `root`; returns its pid, or None if no warm server can help.
 
     The server has duplicates of the descriptors; the caller closes its own.

@@ -5,7 +5,7 @@ from prometheus_client import CollectorRegistry, ProcessCollector
 from podling.aiokit import components, ids, logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
 from podling.kube.client import kubeconfig
@@ -36,7 +36,7 @@ def run(layout: Layout, flags: Flags) -> int:
 
 
 async def _serve(config: KubeletConfig, access: Kubeconfig) -> int:
-    stop, rng, metrics = Stop(), ids.system_rng(), CollectorRegistry()
+    stop, rng, metrics = Shutdown(), ids.system_rng(), CollectorRegistry()
     ProcessCollector(registry=metrics)
     transport = kubeconfig.transport(access)
     client = Client(transport, user_agent=f"podling-kubelet/{config.node_name}")

@@ -7,7 +7,7 @@ import grpc.aio
 
 from podling.aiokit import components
 from podling.aiokit.clock import system_wall_clock
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.launcher import addresses, tls
@@ -33,7 +33,7 @@ def run(layout: Layout, cluster: Cluster, _name: str, listener: int | None) -> i
 
 
 async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
-    stop, clock, address = Stop(), system_wall_clock, membership.entry(cluster).address
+    stop, clock, address = Shutdown(), system_wall_clock, membership.entry(cluster).address
     async with contextlib.AsyncExitStack() as stack:
         session = await stack.enter_async_context(agent_client.session(layout, AGENT))
         monitor = ReplicaMonitor(layout, session, stop.fail)

@@ -9,7 +9,7 @@ from prometheus_client import CollectorRegistry
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Stop
+from podling.aiokit.components import Shutdown
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -50,7 +50,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 
 async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
-    stop = Stop()
+    stop = Shutdown()
     config = HollowNodesConfig(
         cluster.hollow_node_names, HOLLOW_LABEL, PROFILES[cluster.timings].node_lease_renew_interval
     )

@@ -9,7 +9,7 @@ from prometheus_client import CollectorRegistry, ProcessCollector
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.low_ports import actual_port
 from podling.kube.client.client import Client
@@ -43,7 +43,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 
 async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
-    stop = Stop()
+    stop = Shutdown()
     rng = ids.system_rng()
     number, agent = cluster.nodes.index(node), f"podling-node/{node.name}"
     timeout = PROFILES[cluster.timings].node_request_timeout

@@ -9,7 +9,7 @@ from podling import __version__
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
@@ -76,7 +76,7 @@ def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> in
 
 
 async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
-    stop = Stop()
+    stop = Shutdown()
     entry = cluster.replica(name)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
@@ -96,7 +96,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
 
 
 def _storage(
-    layout: Layout, cluster: Cluster, name: str, stop: Stop
+    layout: Layout, cluster: Cluster, name: str, stop: Shutdown
 ) -> StorageClient | EtcdStorage:
     if not cluster.etcd_servers:
         return StorageClient(str(layout.socket(store_of(name))), ids.system_rng(), stop.fail)
@@ -120,7 +120,7 @@ def _api_server(
     listener: int | None,
     store: StorageClient | EtcdStorage,
     metrics: CollectorRegistry,
-    stop: Stop,
+    stop: Shutdown,
 ) -> ApiServer:
     timings = PROFILES[cluster.timings]
     toleration = round(timings.default_toleration)
@@ -199,7 +199,7 @@ class Managers:
     """Scheduler and controllers of one replica: both compete for their Lease, caches stay warm."""
 
     def __init__(
-        self, layout: Layout, cluster: Cluster, identity: str, server: ApiServer, stop: Stop
+        self, layout: Layout, cluster: Cluster, identity: str, server: ApiServer, stop: Shutdown
     ) -> None:
         self._timings = PROFILES[cluster.timings]
         self._layout = layout

@@ -11,7 +11,7 @@ from prometheus_client import CollectorRegistry, ProcessCollector, generate_late
 from podling.aiokit import components, ids, scheduling
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import ReplicaError
@@ -63,7 +63,7 @@ def _check_log(data: Path) -> None:
 
 async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int:
     scheduling.wake_soon()
-    stop = Stop()
+    stop = Shutdown()
     registry = CollectorRegistry()
     ProcessCollector(namespace=METRICS_NAMESPACE, registry=registry)
     server = _store(layout, cluster, replica, registry, stop)
@@ -83,7 +83,11 @@ async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int
 
 
 def _store(
-    layout: Layout, cluster: Cluster, entry: ReplicaEntry, registry: CollectorRegistry, stop: Stop
+    layout: Layout,
+    cluster: Cluster,
+    entry: ReplicaEntry,
+    registry: CollectorRegistry,
+    stop: Shutdown,
 ) -> StoreServer:
     timings = PROFILES[cluster.timings]
     config = ReplicaConfig(

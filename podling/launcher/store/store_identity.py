@@ -33,7 +33,7 @@ JOIN_SECONDS = 5.0
 """How long a member that joins looks for the cluster."""
 
 
-class StrangeDirectory(LauncherError):
+class ForeignDirectory(LauncherError):
     """The data directory is another program's, or none."""
 
 
@@ -48,7 +48,7 @@ async def replica_config(
     *,
     join_seconds: float = JOIN_SECONDS,
 ) -> ReplicaConfig:
-    """Raises StrangeDirectory, NotAMember and DataDirectoryError."""
+    """Raises ForeignDirectory, NotAMember and DataDirectoryError."""
     _check_usable(settings.data_dir)
     _warn_if_open(settings.data_dir)
     kept = _kept(settings.data_dir, disk)
@@ -91,18 +91,18 @@ def _config(
 
 
 def _check_usable(directory: Path) -> None:
-    """Raises StrangeDirectory."""
+    """Raises ForeignDirectory."""
     try:
         of_etcd = (directory / ETCD_FOLDER).exists()
         is_file = directory.exists() and not directory.is_dir()
     except OSError as error:
-        raise StrangeDirectory(
+        raise ForeignDirectory(
             f"--data-dir {directory} cannot be used: {error.strerror}"
         ) from error
     if is_file:
-        raise StrangeDirectory(f"--data-dir {directory} is not a directory")
+        raise ForeignDirectory(f"--data-dir {directory} is not a directory")
     if of_etcd:
-        raise StrangeDirectory(
+        raise ForeignDirectory(
             f"{directory} is a data directory of etcd, which is not read here: give this member a "
             "directory of its own with --data-dir"
         )

@@ -11,7 +11,7 @@ from prometheus_client import CollectorRegistry, ProcessCollector
 from podling.aiokit import components, ids, logs, scheduling
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
-from podling.aiokit.components import Component, Stop
+from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
 from podling.controlplane.replica.config import ReplicaConfig
@@ -73,7 +73,7 @@ async def _serve(settings: StoreSettings) -> int:
         "%s is member %x of cluster %x, with its data in %s",
         settings.name, config.member_id, config.cluster_id, settings.data_dir.absolute(),
     )  # fmt: skip
-    stop = Stop()
+    stop = Shutdown()
     registry = CollectorRegistry()
     ProcessCollector(registry=registry)
     transport = _transport(settings, config, peer_tls)
@@ -82,13 +82,13 @@ async def _serve(settings: StoreSettings) -> int:
     listeners = _listeners(settings, config, server, registry, metrics.calls)
     parts: list[Component] = [
         LoopLag(registry),
-        AtOnce(server),
+        InterruptibleStart(server),
         *([InitialCheck(server.store, transport)] if settings.initial_corrupt_check else []),
         *listeners,
         Compactor(settings.compaction_mode, settings.compaction_retention, server.store, stop.fail),
         _publication(settings, server, stop),
         ScheduledCollector(registry),
-        Farewell(server, config.stop_timeout),
+        GracefulShutdown(server, config.stop_timeout),
         SystemdNotifier(ready=server.store.caught_up),
     ]
     return await components.run(parts, stop, EXPECTED)
@@ -110,7 +110,7 @@ def _server(
     transport: GrpcTransport,
     signer: Signer | None,
     metrics: StoreMetrics,
-    stop: Stop,
+    stop: Shutdown,
 ) -> StoreServer:
     server = StoreServer(
         StoreServerConfig(config, _store_config(settings)),
@@ -175,13 +175,13 @@ def _listeners(
     return found
 
 
-def _publication(settings: StoreSettings, server: StoreServer, stop: Stop) -> Publication:
+def _publication(settings: StoreSettings, server: StoreServer, stop: Shutdown) -> Publication:
     clients = [url.text for url in settings.advertised_clients]
     peers = [url.text for url in settings.advertised_peers if settings.advertised_peers_given]
     return Publication(server.store.members, settings.name, clients, stop.fail, peers)
 
 
-class AtOnce:
+class InterruptibleStart:
     """Starts the store so that a signal to stop meanwhile ends the process at once.
 
     Reading a large log back keeps the event loop busy, which hears of signals only afterwards. A
@@ -205,7 +205,7 @@ class AtOnce:
         await self._server.stop()
 
 
-class Farewell:
+class GracefulShutdown:
     """Stopped first: hands leadership over while requests are still served, then ends watches.
 
     So those who write notice nothing, and those who watch go on at another member.

@@ -317,7 +317,7 @@ def _retention(flags: StoreFlags) -> float:
 
 def _initial_check(gates: str) -> bool:
     """What newer releases of etcd, and so kubeadm, have in place of a flag."""
-    asked = False
+    requested = False
     for gate in filter(None, (part.strip() for part in gates.split(","))):
         name, _, value = gate.partition("=")
         if name != INITIAL_CHECK_GATE or value not in ("true", "false"):
@@ -325,8 +325,8 @@ def _initial_check(gates: str) -> bool:
                 f"--feature-gates: {gate!r} is not {INITIAL_CHECK_GATE}=true or =false; "
                 "there is no other"
             )
-        asked = value == "true"
-    return asked
+        requested = value == "true"
+    return requested
 
 
 def _log_level(text: str) -> str:

@@ -91,7 +91,7 @@ def disarm(world: World, member: Target) -> None:
 async def make_room(world: World, member: Member) -> None:
     await world.clients.do("operator", member, rq.CompactionRequest(world.history.revision))
     try:
-        await world.clients.ask(member, _disarm_all)
+        await world.clients.invoke(member, _disarm_all)
     except (Unavailable, Lost, errors.StoreError) as error:
         world.trace.note("disarm-failed", f"at {member.name}: {error!r}")
 
@@ -117,7 +117,7 @@ async def _retry(world: World, member: Member, requests: list[auth.AuthChange]) 
 async def _attempt(world: World, member: Member, request: auth.AuthChange) -> bool:
     """Whether it is known what came of it."""
     try:
-        await world.clients.ask(member, lambda server: _change(server, request))
+        await world.clients.invoke(member, lambda server: _change(server, request))
     except (*UNCERTAIN, errors.AuthOldRevision) as error:
         world.trace.note("users-unknown", f"{type(request).__name__} {error!r}")
         return False
@@ -140,7 +140,7 @@ async def _change(server: SimulatedServer, request: auth.AuthChange) -> Any:
 async def _log_in(world: World, member: Member, name: str, secret: bytes) -> None:
     since = world.permissions.changes
     try:
-        given = await world.clients.ask(
+        given = await world.clients.invoke(
             member, lambda server: server.store.auth.authenticate(name, secret.decode())
         )
     except (Unavailable, Lost, errors.StoreError) as error:

@@ -1,4 +1,4 @@
-"""What alarms mean: without space nothing is added, and no member is said to differ who does not."""
+"""Invariants of alarms: nothing is added under NOSPACE, and no healthy member is marked CORRUPT."""
 
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.errors import NoSpace

@@ -86,7 +86,7 @@ class Clients:
         self._trace = trace
         self._rng = rng
 
-    async def ask(self, member: Member, call: Call) -> Any:
+    async def invoke(self, member: Member, call: Call) -> Any:
         """What `call` returns at `member`; raises what it raises, Unavailable or Lost."""
         await asyncio.sleep(self._latency())
         if not member.up or member.loop is None or member.server is None:
@@ -141,7 +141,7 @@ class Clients:
         since = self._permissions.changes
         self._trace.note("ask", f"{client} {member.name} {request} {who.user}")
         try:
-            response = await self.ask(member, lambda server: _carry_out(server, request, who))
+            response = await self.invoke(member, lambda server: _carry_out(server, request, who))
         except NOT_KNOWN as error:
             self.recorder.unknown(number, repr(error))
             self._trace.note("unknown", f"{client} {error!r}")

@@ -48,8 +48,8 @@ class Outcome:
 class Director:
     """One run."""
 
-    def __init__(self, schedule: Schedule, plant: NoBug | None = None) -> None:
-        self._world = World(schedule, plant)
+    def __init__(self, schedule: Schedule, bug: NoBug | None = None) -> None:
+        self._world = World(schedule, bug)
         self._by_loop = {each.name: each for each in self._world.members.values()}
 
     def run(self) -> Outcome:

@@ -173,10 +173,12 @@ def transfer(world: World, member: Target) -> None:
     target, leader = world.target(member), world.target("leader")
     if target is None or leader is None or leader.server is None or leader.loop is None:
         return
-    leader.loop.create_task(_hand_over(leader.server.store, target.number), name="hand-over")
+    leader.loop.create_task(
+        _transfer_leadership(leader.server.store, target.number), name="hand-over"
+    )
 
 
-async def _hand_over(store: Store, number: int) -> None:
+async def _transfer_leadership(store: Store, number: int) -> None:
     try:
         await store.move_leader(number)
     except StoreError:

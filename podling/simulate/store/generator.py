@@ -59,7 +59,7 @@ class _Maker:
         self._rng = rng
         self._settings = settings
         self._numbers = range(1, settings.members + 1)
-        self._everybody = range(1, settings.members + settings.spares + 1)
+        self._all_members = range(1, settings.members + settings.spares + 1)
         self._value = 0
         self._lease = 0
         self._at = 0.2
@@ -116,7 +116,7 @@ class _Maker:
 
     def some(self) -> range:
         """The first members, mostly; sometimes those, too, that may have been added since."""
-        return self._everybody if self._rng.random() < ADDED_SHARE else self._numbers
+        return self._all_members if self._rng.random() < ADDED_SHARE else self._numbers
 
     def spare(self) -> int:
         """A member that is added."""
@@ -137,7 +137,7 @@ class _Maker:
         return round(self._rng.uniform(least, most), 3)
 
     def two(self) -> tuple[int, int]:
-        one, other = self._rng.sample(self._everybody, 2)
+        one, other = self._rng.sample(self._all_members, 2)
         return one, other
 
     # Each of these returns events: seconds from now, verb, details.
@@ -231,12 +231,12 @@ class _Maker:
     def crash_leader(self) -> "Made":
         details = {"member": "leader", "power": self._rng.random() < 0.6}
         made: Made = [(0, "crash", details)]
-        return made + [self._restart(n) for n in self._everybody]
+        return made + [self._restart(n) for n in self._all_members]
 
     def crash_all(self) -> "Made":
         """The power of the whole room."""
-        made: Made = [(0, "crash", {"member": n, "power": True}) for n in self._everybody]
-        return made + [self._restart(n) for n in self._everybody]
+        made: Made = [(0, "crash", {"member": n, "power": True}) for n in self._all_members]
+        return made + [self._restart(n) for n in self._all_members]
 
     def cut_power(self) -> "Made":
         member = self.member()
@@ -257,7 +257,7 @@ class _Maker:
             "wait": self._rng.choice([0.05, 0.15, 0.4]),
             "seconds": self.seconds(1, 10),
         }
-        members = list(self._everybody) if self._rng.random() < 0.6 else [self.who()]
+        members = list(self._all_members) if self._rng.random() < 0.6 else [self.who()]
         return [(0, "starve", {"member": member, **details}) for member in members]
 
     def drift(self) -> "Made":

@@ -218,4 +218,4 @@ BUGS: Mapping[str, NoBug] = {
     "keep-token": KeepToken(),
     "ignore-alarm": IgnoreAlarm(),
 }
-"""By the name under which `podling simulate store --plant` knows them."""
+"""By the name under which `podling simulate store --inject` knows them."""

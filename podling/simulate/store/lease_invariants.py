@@ -62,7 +62,7 @@ class LeaseInvariants:
         self._given_up.add(lease)
 
     def promised(self, number: int, ttl: int, asked: float) -> None:
-        """A client that sent its request then was promised that the lease lives for another `ttl` seconds."""
+        """A client was promised that the lease lives for `ttl` seconds from its request."""
         lease, ended = self._leases.get(number), self._ended.get(number)
         if lease is not None:
             lease.renewed = max(lease.renewed, asked)

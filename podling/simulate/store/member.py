@@ -103,7 +103,7 @@ class MemberDependencies:
     trace: Trace
     history: CommittedHistory
     raft: RaftInvariants
-    plant: NoBug
+    bug: NoBug
 
 
 class Member:
@@ -234,11 +234,11 @@ class Member:
 
     def _build(self, loop: VirtualLoop) -> SimulatedServer:
         dependencies = self._dependencies
-        self._transport = dependencies.plant.transport(dependencies.network, self.number)
+        self._transport = dependencies.bug.transport(dependencies.network, self.number)
         rng = random.Random(self._rng.getrandbits(64))
-        server = dependencies.plant.server_type(
+        server = dependencies.bug.server_type(
             StoreServerConfig(self._replica_config(), self._store_config()),
-            disk=dependencies.plant.disk(self.disk),
+            disk=dependencies.bug.disk(self.disk),
             transport=self._transport,
             rng=rng,
             new_id=lambda: rng.getrandbits(64),

@@ -87,7 +87,7 @@ async def _retry(
     """Ask until it is done or refused, or an operator's patience is at its end."""
     for _ in range(ATTEMPTS):
         try:
-            done: Membership = await world.clients.ask(
+            done: Membership = await world.clients.invoke(
                 member, lambda server: change(server.replica)
             )
         except MembershipRefused as error:

@@ -9,10 +9,10 @@ from podling.simulate.store.member import NoBug
 from podling.simulate.store.schedule import Schedule
 
 
-def run(schedule: Schedule, plant: NoBug | None = None) -> Outcome:
+def run(schedule: Schedule, bug: NoBug | None = None) -> Outcome:
     """Carry a schedule out, with an injected bug if requested."""
     with quiet():
-        return Director(schedule, plant).run()
+        return Director(schedule, bug).run()
 
 
 @contextmanager

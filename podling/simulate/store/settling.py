@@ -29,7 +29,7 @@ async def settle(world: World) -> None:
     for member in world.present():
         if member.server is not None:
             world.history.compare(member.number, world.history.last, member.server.machine)
-    await _until(world, _all_sent, "every watch has been told everything")
+    await _until(world, _all_delivered, "every watch has been sent everything")
     await _until(
         world, lambda world: not world.leases.alive, "leases that are not renewed have expired"
     )
@@ -70,7 +70,7 @@ def _all_equal(world: World) -> bool:
     return all(world.history.position(each.number) == last for each in world.present())
 
 
-def _all_told(world: World) -> bool:
+def _all_delivered(world: World) -> bool:
     return all(watch.is_complete for watch in world.watches)
 
 

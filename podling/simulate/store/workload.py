@@ -15,25 +15,25 @@ def put(
     world: World, member: Target, key: str, value: str, user: str = ROOT, size: int = 0
 ) -> None:
     """The value is made this many bytes long at least."""
-    _ask(world, member, rq.PutRequest(key.encode(), value.ljust(size, ".").encode()), user)
+    _request(world, member, rq.PutRequest(key.encode(), value.ljust(size, ".").encode()), user)
 
 
 def get(world: World, member: Target, key: str, user: str = ROOT) -> None:
     """A linearizable read."""
-    _ask(world, member, rq.RangeRequest(key.encode()), user)
+    _request(world, member, rq.RangeRequest(key.encode()), user)
 
 
 def peek(world: World, member: Target, key: str, user: str = ROOT) -> None:
     """A read that is content with what the member happens to know."""
-    _ask(world, member, rq.RangeRequest(key.encode(), serializable=True), user)
+    _request(world, member, rq.RangeRequest(key.encode(), serializable=True), user)
 
 
 def read_all(world: World, member: Target, user: str = ROOT) -> None:
-    _ask(world, member, rq.RangeRequest(*EVERYTHING), user)
+    _request(world, member, rq.RangeRequest(*EVERYTHING), user)
 
 
 def delete(world: World, member: Target, key: str, user: str = ROOT) -> None:
-    _ask(world, member, rq.DeleteRangeRequest(key.encode()), user)
+    _request(world, member, rq.DeleteRangeRequest(key.encode()), user)
 
 
 def swap(world: World, member: Target, key: str, value: str) -> None:
@@ -65,13 +65,13 @@ def put_both(
     compare = rq.Compare(keys[0], rq.CompareTarget.VERSION, rq.CompareResult.GREATER, 0)
     success = [rq.PutRequest(key, value.encode()) for key in keys]
     failure = [rq.PutRequest(keys[0], value.encode())]
-    _ask(world, member, rq.TxnRequest([compare], success, failure), user)
+    _request(world, member, rq.TxnRequest([compare], success, failure), user)
 
 
 def compact(world: World, member: Target, keep: int) -> None:
     """Forget all but the last `keep` revisions."""
     if world.history.revision > keep:
-        _ask(world, member, rq.CompactionRequest(world.history.revision - keep))
+        _request(world, member, rq.CompactionRequest(world.history.revision - keep))
 
 
 def lease(world: World, member: Target, number: int, ttl: int, key: str, keep: float) -> None:
@@ -84,7 +84,7 @@ def lease(world: World, member: Target, number: int, ttl: int, key: str, keep: f
 
 def revoke(world: World, member: Target, number: int) -> None:
     world.leases.revoked_by_client(number)
-    _ask(world, member, rq.LeaseRevokeRequest(number))
+    _request(world, member, rq.LeaseRevokeRequest(number))
 
 
 def watch(world: World, member: Target, key: str, back: int) -> None:
@@ -99,7 +99,7 @@ def watch(world: World, member: Target, key: str, back: int) -> None:
     world.spawn(watching.run(list(world.members.values()), target), watching.name)
 
 
-def _ask(world: World, member: Target, request: object, user: str = ROOT) -> None:
+def _request(world: World, member: Target, request: object, user: str = ROOT) -> None:
     target = world.target(member)
     if target is not None:
         name = world.client()

@@ -32,7 +32,7 @@ Target = int | str
 class World:
     """All that a schedule can reach."""
 
-    def __init__(self, schedule: Schedule, plant: NoBug | None = None) -> None:
+    def __init__(self, schedule: Schedule, bug: NoBug | None = None) -> None:
         settings = schedule.settings
         self.schedule = schedule
         self.time = VirtualTime(self._error)
@@ -58,7 +58,7 @@ class World:
         self.logins: dict[str, Login] = {}
         """As whom users ask, by their names; without a token of theirs by certificate."""
         dependencies = MemberDependencies(
-            self.time, self.network, self.trace, self.history, self.raft, plant or NoBug()
+            self.time, self.network, self.trace, self.history, self.raft, bug or NoBug()
         )
         known = {
             number: Listed(f"member-{number}", (url_of(number),))

@@ -130,10 +130,10 @@ async def running_server(
         ),
     )
     storage = MemoryStorage()
-    surroundings = ApiServerDependencies(
+    dependencies = ApiServerDependencies(
         system_wall_clock, random_uuid, random.Random(1), CollectorRegistry(), never
     )
-    server = ApiServer(config, storage, surroundings)
+    server = ApiServer(config, storage, dependencies)
     try:
         await server.start()
         async with asyncio.timeout(PATIENCE):

@@ -80,7 +80,7 @@ async def test_a_node_writes_its_own_node_only(api: Api) -> None:
     assert (await api.post(PODS, pod("a"))).status == 403
 
 
-async def test_nobody_grants_more_than_they_hold(api: Api) -> None:
+async def test_no_user_grants_more_than_they_hold(api: Api) -> None:
     await api.create(BINDINGS, binding("jane", "ClusterRole/admin"))
     api.user = JANE
     await api.create(ROLES, role("reader", "secrets"))

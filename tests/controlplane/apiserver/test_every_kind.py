@@ -17,7 +17,7 @@ TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 
 KINDS = [each for each in CATALOGUE if each.kind != CUSTOM_RESOURCE_DEFINITION]
-"""A definition is changed by the server itself: `custom_resources` tells its life."""
+"""A definition is changed by the server itself: `custom_resources` tests that."""
 
 
 @pytest.mark.parametrize("resource", KINDS, ids=lambda each: each.kind.resource)

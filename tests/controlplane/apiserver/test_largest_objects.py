@@ -108,7 +108,7 @@ def lost(sent: Any, got: Any, expected: tuple[str, ...] = (), path: str = "") ->
 
 
 def stable(obj: Object) -> Object:
-    """A copy without what each write or creation makes anew; a Job's labels have its uid."""
+    """A copy without what each write or creation makes again; a Job's labels have its uid."""
     uid = orjson.dumps(meta.uid(obj))
     result: Object = orjson.loads(orjson.dumps(obj).replace(uid, b'"uid"'))
     for field in VOLATILE:

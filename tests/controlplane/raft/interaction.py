@@ -210,12 +210,12 @@ class Interaction:
         return "nothing new" if snapshot is None else describe.snapshot(snapshot)
 
     def do_unreachable(self, member: str, peer: str) -> str:
-        """unreachable 1 2: member 1 is told that messages to 2 were lost."""
+        """unreachable 1 2: member 1 is notified that messages to 2 were lost."""
         self._node(member).unreachable(int(peer))
         return ""
 
     def do_snapshot_failed(self, member: str, peer: str) -> str:
-        """snapshot-failed 1 2: member 1 is told that its stream to 2 broke."""
+        """snapshot-failed 1 2: member 1 is notified that its stream to 2 broke."""
         self._node(member).snapshot_sent(int(peer), ok=False)
         return ""
 

@@ -2,8 +2,8 @@
 
 Messages are delayed, lost, doubled and reordered; members crash and lose what they had not finished
 writing, start again, compact their logs, are cut off; others join with empty logs, learn, vote, and
-are removed. Phase one is safety: anything may happen. Phase two is liveness: everybody is back, the
-network works, and soon everything must be equal.
+are removed. Phase one is safety: anything may happen. Phase two is liveness: every member is back,
+the network works, and soon everything must be equal.
 
     python -m tests.controlplane.raft.simulation 1000 2000     seeds 1000 to 1999
 """
@@ -262,7 +262,7 @@ class Simulation:
         assert member.node.configuration == newest, f"{member.id}: not the newest in its log"
 
     def settle(self) -> None:
-        """Phase two: with everybody back, a proposal is committed everywhere before long."""
+        """Phase two: with every member back, a proposal is committed everywhere before long."""
         self.cut.clear()
         self.loss = 0.0
         for member in self.members.values():

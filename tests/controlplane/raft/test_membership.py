@@ -60,7 +60,7 @@ def test_a_change_is_in_force_when_it_is_appended() -> None:
     assert {each.to for each in ready.messages if isinstance(each, AppendRequest)} == {2, 3, 4}
 
 
-def test_ready_tells_of_a_change_once() -> None:
+def test_ready_reports_a_change_once() -> None:
     node = leader()
     node.propose_configuration(THREE, voters(1, 2, 3, 4), 1)
     node.ready()
@@ -355,7 +355,7 @@ def test_leadership_is_not_handed_to_a_learner_or_to_a_voter_that_leaves() -> No
 
 
 def test_a_removed_leader_may_be_elected_again_while_only_it_knows_of_its_removal() -> None:
-    """Else nobody could: member 2 does not vote for whom lacks the last entry (thesis 4.2.2)."""
+    """No other member could: 2 does not vote for one that lacks the last entry (thesis 4.2.2)."""
     both, other = voters(1, 2), voters(2)
     node = leader(both)
     node.propose_configuration(both, other, 1)

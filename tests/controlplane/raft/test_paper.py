@@ -304,7 +304,7 @@ def test_leader_commits_a_noop_first() -> None:
     assert node.raft.log.slice(3, 100)[0].kind is EntryKind.NOOP
 
 
-def test_a_single_server_needs_nobody() -> None:
+def test_a_single_server_needs_no_peers() -> None:
     """5.2, with a majority of one; and nothing counts before it is on disk."""
     node = member(size=1)
     node.campaign_now()

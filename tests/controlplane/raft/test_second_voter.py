@@ -39,7 +39,7 @@ def test_what_comes_after_needs_both() -> None:
     assert node.raft.log.committed == node.raft.log.last_index
 
 
-def test_nobody_else_decides_alone() -> None:
+def test_no_other_member_decides_alone() -> None:
     node = leader(TWO)
     node.propose_configuration(TWO, voters(1, 2, 3), 1)
     messages = settle(node)
@@ -57,7 +57,7 @@ def test_a_joint_change_needs_both_halves() -> None:
     assert node.raft.log.committed == node.raft.log.last_index - 1
 
 
-def asked_for_a_second() -> tuple[Member, Ready]:
+def adding_a_second() -> tuple[Member, Ready]:
     """A leader that has yet to write the change that adds a voter."""
     member = Member(Config(1, 10, 1), ONE, random.Random(1))
     member.node.campaign_now()
@@ -76,7 +76,7 @@ def finish(member: Member) -> None:
 
 
 def test_it_crashes_when_its_disk_has_the_change_and_finds_it_made() -> None:
-    member, ready = asked_for_a_second()
+    member, ready = adding_a_second()
     member.disk.write(ready)
     member.crash()
 
@@ -88,7 +88,7 @@ def test_it_crashes_when_its_disk_has_the_change_and_finds_it_made() -> None:
 
 
 def test_it_crashes_before_its_disk_has_the_change_and_nothing_was_changed() -> None:
-    member, _ = asked_for_a_second()
+    member, _ = adding_a_second()
     member.crash()
 
     member.start()
@@ -100,7 +100,7 @@ def test_it_crashes_before_its_disk_has_the_change_and_nothing_was_changed() -> 
 
 
 def test_it_is_decided_by_the_disk_although_it_leads_no_more() -> None:
-    member, _ = asked_for_a_second()
+    member, _ = adding_a_second()
     member.node.step_down()
 
     member.persist()

@@ -51,8 +51,8 @@ def commit_without_quorum(patch: pytest.MonkeyPatch) -> None:
 
 def count_learners(patch: pytest.MonkeyPatch) -> None:
     def with_learners(configuration: Configuration, acknowledged: Mapping[int, int]) -> int:
-        everybody = replace(configuration, voters=configuration.voters | configuration.learners)
-        return quorum.committed_index(everybody, acknowledged)
+        all_members = replace(configuration, voters=configuration.voters | configuration.learners)
+        return quorum.committed_index(all_members, acknowledged)
 
     patch.setattr(replication, "committed_index", with_learners)
 
@@ -88,7 +88,7 @@ def answer_before_the_disk(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Raft, "send", lambda raft, message: raft.outbox.messages.append(message))
 
 
-def read_without_asking(patch: pytest.MonkeyPatch) -> None:
+def read_without_quorum(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(read_index, "has_quorum", lambda *_: True)
 
 
@@ -112,7 +112,7 @@ FIRST_SEEDS = {
     forget_the_vote_in_a_crash: 2250,
     vote_for_short_logs: 0,
     answer_before_the_disk: 0,
-    read_without_asking: 120,
+    read_without_quorum: 120,
     read_before_committing_in_the_term: 0,
     two_changes_at_once: 80,
     keep_a_configuration_that_is_overwritten: 0,
@@ -120,12 +120,12 @@ FIRST_SEEDS = {
 """Where to begin, to keep the test short; a thousand seeds in a row find each."""
 
 
-@pytest.mark.parametrize("plant", FIRST_SEEDS, ids=lambda plant: plant.__name__)
-def test_a_planted_bug_is_found(
-    plant: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("inject", FIRST_SEEDS, ids=lambda inject: inject.__name__)
+def test_an_injected_bug_is_found(
+    inject: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    plant(monkeypatch)
-    first = FIRST_SEEDS[plant]
+    inject(monkeypatch)
+    first = FIRST_SEEDS[inject]
 
     with pytest.raises(AssertionError):
         for seed in range(first, first + 600):

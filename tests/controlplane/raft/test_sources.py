@@ -54,7 +54,7 @@ ELSEWHERE = {
     "5.2": "the state machine is in memory",
     "5.3": "the log is compacted by snapshots alone",
     "5.4": "every member takes its own snapshots",
-    "6.1": "the driver's: `replica/joining` asks the peers that it is told of",
+    "6.1": "the driver's: `replica/joining` queries the configured peers",
     "6.3": "no sessions: as in etcd, an unknown outcome is the client's to look into",
     "6.4.1": "not used: reads would depend on clocks",
 }

@@ -81,7 +81,7 @@ class TransportContract:
         )
         return recorders
 
-    async def test_both_are_told_that_they_are_connected(
+    async def test_both_are_notified_that_they_are_connected(
         self, one: Transport, two: Transport
     ) -> None:
         first, second = await self.started(one, two)
@@ -120,7 +120,7 @@ class TransportContract:
         one.send([append(1)])
         await until(lambda: again.messages == [append(1)], "messages arrive again")
 
-    async def test_peers_are_told_what_a_member_understands(
+    async def test_peers_learn_what_a_member_understands(
         self, one: Transport, two: Transport
     ) -> None:
         await one.start(Recorder(command_version=3))
@@ -133,7 +133,7 @@ class TransportContract:
     async def test_a_question_is_answered_or_refused(self, one: Transport, two: Transport) -> None:
         async def answer(question: bytes) -> bytes:
             if question == b"secret":
-                raise QueryFailed("not telling")
+                raise QueryFailed("no answer")
             return question.upper()
 
         await self.started(one, two)
@@ -142,12 +142,12 @@ class TransportContract:
         two.query_handler = answer
 
         assert await one.query(2, b"name", 10) == b"NAME"
-        with pytest.raises(QueryFailed, match="not telling"):
+        with pytest.raises(QueryFailed, match="no answer"):
             await one.query(2, b"secret", 10)
         with pytest.raises(QueryFailed, match="no way to it"):
             await one.query(3, b"name", 10)
 
-    async def test_sending_to_nobody_does_no_harm(self, one: Transport) -> None:
+    async def test_sending_to_an_unknown_peer_does_no_harm(self, one: Transport) -> None:
         await one.start(Recorder())
         one.send([append(1)])
 

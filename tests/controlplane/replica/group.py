@@ -43,7 +43,7 @@ class Group:
     own_settings: dict[int, dict[str, float]] = field(default_factory=dict)
     """Of single members, before `settings`."""
     joining: dict[int, Mapping[int, Member]] = field(default_factory=dict)
-    """Of members that join: whom they are told of."""
+    """Of members that join: their configured peers."""
     disks: dict[int, Disk] = field(default_factory=dict)
     replicas: dict[int, Replica] = field(default_factory=dict)
     ledgers: dict[int, Ledger] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""A state machine for tests: it remembers every command, and can be told to fail."""
+"""A state machine for tests: it remembers every command, and can be made to fail."""
 
 import json
 from collections.abc import Iterable, Iterator
@@ -15,7 +15,7 @@ class Ledger:
 
     def apply(self, index: int, term: int, command: bytes) -> object:
         if command == b"raise":
-            raise RuntimeError("told to fail")
+            raise RuntimeError("injected failure")
         self.commands.append(command)
         return len(self.commands), command
 

@@ -20,7 +20,7 @@ MEGABYTE = 1_000_000
 
 
 class BreakingWay:
-    """Passes bytes on to a port, so many on each connection, and the rest never."""
+    """Passes bytes on to a port, this many on each connection, and the rest never."""
 
     def __init__(self, port: int) -> None:
         self._port = port

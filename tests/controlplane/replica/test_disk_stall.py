@@ -1,4 +1,4 @@
-"""A disk that hangs: whoever cannot write does not lead, and takes part again afterwards."""
+"""A disk that hangs: a member that cannot write does not lead, and takes part again afterwards."""
 
 import asyncio
 import threading
@@ -51,7 +51,7 @@ HANGS = "replica-1: the disk has not finished a write for 0.3 s"
 
 
 async def hang(group: Group) -> HangingDisk:
-    """Start all members anew: the first one on a disk that may hang, and soon sees that it does."""
+    """Restart all members: the first one on a disk that may hang, and soon sees that it does."""
     await group.stop()
     group.disks[1] = disk = HangingDisk()
     group.own_settings[1] = {"election_timeout": 0.3}

@@ -41,7 +41,7 @@ async def test_reads_are_linearizable_on_every_replica(group: Group) -> None:
         assert group.ledgers[reader].commands[-1] == b"%d" % number
 
 
-async def test_all_survives_a_restart_of_everybody(group: Group) -> None:
+async def test_all_survives_a_restart_of_every_member(group: Group) -> None:
     for number in range(20):
         await (await group.leader()).propose(b"%d" % number)
     await group.stop()

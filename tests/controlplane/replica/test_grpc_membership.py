@@ -80,7 +80,9 @@ async def test_who_was_not_added_does_not_find_itself(group: Group, peers: Peers
         await find_cluster(peers.members[1].peer_urls, [], peers.issue("x"), timeout=0)
 
 
-async def test_a_removed_member_is_told_at_once_and_again_when_it_comes_back(group: Group) -> None:
+async def test_a_removed_member_is_notified_at_once_and_again_when_it_comes_back(
+    group: Group,
+) -> None:
     gone = await group.leader_id() % 3 + 1
     await (await group.leader()).remove_member(gone)
     await removed(group, gone)
@@ -161,7 +163,7 @@ async def test_only_callers_with_an_allowed_name_are_let_in(
     for transport in (one, two, friend):
         await transport.start(recorder if transport is one else Recorder())
     try:
-        await until(lambda: recorder.reached, "somebody is let in")
+        await until(lambda: recorder.reached, "a peer is let in")
         await until(
             lambda: "certificate is for replica-2, not for friend, replica-1" in caplog.text,
             "the other is refused",

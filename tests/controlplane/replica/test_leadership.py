@@ -3,7 +3,7 @@ import asyncio
 from podling.controlplane.replica.leadership import Leadership
 
 
-def test_beginning_and_end_are_told_once() -> None:
+def test_beginning_and_end_are_reported_once() -> None:
     leadership, heard = Leadership(), list[tuple[bool, int]]()
     leadership.subscribe(lambda leads, term: heard.append((leads, term)))
     leadership.update(1, leads=False, term=1)
@@ -24,7 +24,7 @@ def test_leading_again_in_a_later_term_ends_the_earlier_one() -> None:
     assert heard == [(False, 3), (True, 3)]
 
 
-def test_whoever_unsubscribes_hears_no_more() -> None:
+def test_unsubscribing_ends_notifications() -> None:
     leadership, heard = Leadership(), list[bool]()
     unsubscribe = leadership.subscribe(lambda leads, _: heard.append(leads))
     unsubscribe()

@@ -25,18 +25,18 @@ async def test_a_member_whose_acknowledged_entries_are_gone_ends_with_a_clear_te
     leader.set_members(members, frozenset(), 0)
     await leader.start(Recorder())
     await group.start(1)
-    # A leader says so of no entry that it has not been told is on this member's disk.
+    # A leader says so only of entries that this member has acknowledged as durable.
     leader.send([Heartbeat(term=7, sender=2, to=1, commit=5)])
     await until(lambda: bool(group.failures), "the failure is reported")
     await group.stop()
     await leader.stop()
 
     (ended,) = [each for each in caplog.records if each.levelname == "CRITICAL"]
-    assert "remove it from the cluster, and add it anew" in ended.getMessage()
+    assert "remove it from the cluster, and add it again" in ended.getMessage()
     assert not ended.exc_info
 
 
-async def test_a_member_whose_log_is_gone_does_not_start_though_nobody_else_is_there(
+async def test_a_member_whose_log_is_gone_does_not_start_though_no_other_member_is_there(
     tmp_path: Path,
 ) -> None:
     """Its snapshot says that it had one: it may have voted, and acknowledged what came later."""

@@ -37,7 +37,7 @@ async def test_a_peer_that_starts_later_and_stops_again_is_no_reason_to_worry(
     await two.start(Recorder())
     await until(lambda: one.connected_peers(), "connected")
     await two.stop()
-    await until(lambda: lines(said, "lost replica-2", "INFO"), "the loss is told")
+    await until(lambda: lines(said, "lost replica-2", "INFO"), "the loss is logged")
     await one.stop()
 
     assert lines(said, "connected to replica-2", "INFO") == 1

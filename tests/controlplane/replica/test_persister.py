@@ -19,7 +19,7 @@ ME = Identity(1, 1)
 
 
 class SlowWorker:
-    """Implements `disk.Worker`: jobs run one by one, when told to."""
+    """Implements `disk.Worker`: jobs run one by one, on request."""
 
     def __init__(self) -> None:
         self.jobs: list[tuple[Callable[[], None], OnDone]] = []
@@ -147,7 +147,7 @@ async def test_a_write_hangs_when_two_looks_in_a_row_find_it_late(bench: Bench) 
     assert [bench.persister.hangs(began + late, 10) for late in (70, 71, 72)] == [False, True, True]
 
 
-async def test_a_disk_that_fails_is_told_once_and_written_to_no_more(bench: Bench) -> None:
+async def test_a_disk_that_fails_is_reported_once_and_written_to_no_more(bench: Bench) -> None:
     bench.persister.add(ready(1, 1))
     bench.persister.add(ready(2, 2))
     await bench.finish_one(OSError("no fsync"))

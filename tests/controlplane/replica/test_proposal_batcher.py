@@ -11,7 +11,7 @@ class Line:
 
     def __init__(self) -> None:
         self.time = VirtualTime(lambda process, error, text: pytest.fail(f"{text}: {error!r}"))
-        self.gathering = ProposalBatcher(self.time.new_loop("replica"), self.look)
+        self.batcher = ProposalBatcher(self.time.new_loop("replica"), self.look)
         self.queued = 0
         self.in_flight = 0
         self.gone: list[tuple[float, int]] = []
@@ -27,9 +27,9 @@ class Line:
 
     def look(self) -> None:
         way = bool(self.in_flight)
-        if self.queued and not self.gathering.hold(self.queued, in_flight=way):
+        if self.queued and not self.batcher.hold(self.queued, in_flight=way):
             self.gone.append((round(self.time.now, 6), self.queued))
-            self.gathering.submitted(self.queued)
+            self.batcher.submitted(self.queued)
             self.in_flight, self.queued = self.queued, 0
 
     def later(self) -> None:
@@ -106,7 +106,7 @@ def test_those_held_behind_others_may_wait_for_their_like_when_these_are_done(li
 def test_nothing_is_held_after_the_end(line: Line) -> None:
     line.add(1)
     line.add(1)
-    line.gathering.stop()
+    line.batcher.stop()
     line.time.new_loop("other").call_later(1, line.gone.append, (1, 0))
     line.later()
     assert line.gone == [(0, 1), (1, 0)]

@@ -27,7 +27,7 @@ async def add(proposals: Proposals) -> Add:
     return lambda command: proposals.add(command, loop.create_future(), deadline=10.0)
 
 
-def hand_over(proposals: Proposals, term: int, request: int = 0) -> list[Proposal]:
+def submit_queued(proposals: Proposals, term: int, request: int = 0) -> list[Proposal]:
     batch = proposals.take(10_000)
     proposals.submitted(batch, term, request)
     return batch
@@ -35,7 +35,7 @@ def hand_over(proposals: Proposals, term: int, request: int = 0) -> list[Proposa
 
 async def test_a_result_goes_to_its_proposer_only(proposals: Proposals, add: Add) -> None:
     mine = add(b"x")
-    hand_over(proposals, term=1)
+    submit_queued(proposals, term=1)
     other = Proposals(7, max_count=1, max_bytes=10, max_command_bytes=10)
     theirs = other.add(b"x", asyncio.get_running_loop().create_future(), 10.0)
     proposals.applied(theirs.data, "theirs")
@@ -51,7 +51,7 @@ async def test_an_entry_of_a_later_term_means_lost_and_back_in_line(
     proposals: Proposals, add: Add
 ) -> None:
     first, second = add(b"1"), add(b"2")
-    hand_over(proposals, term=3)
+    submit_queued(proposals, term=3)
     third = add(b"3")
     proposals.entered_term(3)
     assert proposals.take(0) == [third]
@@ -63,7 +63,7 @@ async def test_an_entry_of_a_later_term_means_lost_and_back_in_line(
 
 async def test_a_refused_request_goes_back_in_line(proposals: Proposals, add: Add) -> None:
     proposal = add(b"1")
-    hand_over(proposals, term=3, request=9)
+    submit_queued(proposals, term=3, request=9)
     proposals.refused(8)
     assert not proposals.waiting
 
@@ -75,7 +75,7 @@ async def test_time_up_is_no_leader_in_line_and_unknown_after(
     proposals: Proposals, add: Add
 ) -> None:
     handed = add(b"1")
-    hand_over(proposals, term=3, request=1)
+    submit_queued(proposals, term=3, request=1)
     waiting = add(b"2")
     proposals.expire(9.9)
     assert not handed.future.done()
@@ -92,7 +92,7 @@ async def test_time_up_is_no_leader_in_line_and_unknown_after(
 
 async def test_a_snapshot_leaves_the_outcome_unknown(proposals: Proposals, add: Add) -> None:
     handed = add(b"1")
-    hand_over(proposals, term=3)
+    submit_queued(proposals, term=3)
     waiting = add(b"2")
     proposals.outcome_unknown("a snapshot")
 
@@ -102,7 +102,7 @@ async def test_a_snapshot_leaves_the_outcome_unknown(proposals: Proposals, add: 
 
 async def test_stopping_says_what_was_not_written(proposals: Proposals, add: Add) -> None:
     handed = add(b"1")
-    hand_over(proposals, term=3)
+    submit_queued(proposals, term=3)
     waiting = add(b"2")
     proposals.close(ReplicaStopped("bye"))
 
@@ -113,7 +113,7 @@ async def test_stopping_says_what_was_not_written(proposals: Proposals, add: Add
 async def test_room_is_given_back(proposals: Proposals, add: Add) -> None:
     for _ in range(50):
         batch = [add(b"x" * 100) for _ in range(10)]
-        hand_over(proposals, term=1)
+        submit_queued(proposals, term=1)
         for proposal in batch[:5]:
             proposals.applied(proposal.data, None)
         for proposal in batch[5:]:

@@ -62,7 +62,7 @@ async def test_time_up_says_why() -> None:
     assert later.future.result() == 9
 
 
-async def test_closing_answers_everybody() -> None:
+async def test_closing_answers_all_pending_reads() -> None:
     reads, waiting = Reads(), read()
     reads.add(waiting)
     reads.close(ReplicaStopped("bye"))

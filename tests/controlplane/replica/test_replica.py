@@ -253,7 +253,7 @@ async def test_a_cancelled_proposal_makes_room(tmp_path: Path, tasks: TaskSet) -
             await group.replicas[leader].propose(b"y", timeout=0.05)
 
 
-async def test_leadership_can_be_given_to_anybody(tmp_path: Path) -> None:
+async def test_leadership_can_be_given_to_any_member(tmp_path: Path) -> None:
     async with memory_group(tmp_path) as (group, _):
         for target in (3, 1, 2, 3):
             assert await group.replicas[1].transfer_leadership(target) == target
@@ -308,7 +308,7 @@ async def test_a_state_machine_that_raises_ends_the_replica(
             await group.replicas[1].propose(b"raise", timeout=1)
         await until(lambda: len(group.failures) >= 2, "a majority has applied it and failed")
 
-        assert "told to fail" in caplog.text
+        assert "injected failure" in caplog.text
         failed = int(group.failures[0][0].removeprefix("replica-"))
         with pytest.raises(ReplicaStopped):
             await group.replicas[failed].propose(b"x")

@@ -135,7 +135,7 @@ class Members:
         )
 
     async def watched(self, watchers: int) -> None:
-        """Wait until clients have begun this many watches: what comes next, these are told."""
+        """Wait until clients have begun this many watches: what comes next, these are sent."""
         await until(
             lambda: sum(server.store.status().watchers for server in self.servers) == watchers,
             f"{watchers} watches are begun",
@@ -148,7 +148,7 @@ class Members:
         deadline = loop.time() + PATIENCE
         store = self.servers[0].store
         while (found := await store.lease_time_to_live(lease_id)).ttl < found.granted_ttl:
-            assert loop.time() < deadline, f"nobody renews lease {lease_id:x}: {found}"
+            assert loop.time() < deadline, f"no client renews lease {lease_id:x}: {found}"
             await asyncio.sleep(POLL_SECONDS)
 
     async def leader(self) -> StoreServer:

@@ -39,7 +39,7 @@ async def test_over_its_quota_a_member_raises_an_alarm_for_all(members: Members)
         with pytest.raises(errors.NoSpace):
             await store.lease_grant(rq.LeaseGrantRequest(60))
 
-    # What frees space is taken; the alarms stay until somebody takes them back.
+    # What frees space is taken; the alarms stay until an operator takes them back.
     await two.delete_range(rq.DeleteRangeRequest(b"a"))
     await two.compact(rq.CompactionRequest(two.revision, physical=True))
     for store in (one, three):
@@ -108,15 +108,15 @@ CHECKING = replace(CONFIG, corrupt_check_interval=0.05)
 async def checked(store: Store, times: int) -> None:
     """Wait until the members were compared so often."""
     machine = store._machine
-    tell, seen = machine.on_hash_check, []
+    on_check, seen = machine.on_hash_check, []
 
-    def told(check: rq.HashCheckRequest) -> None:
+    def reported(check: rq.HashCheckRequest) -> None:
         seen.append(check)
-        tell(check)
+        on_check(check)
 
-    machine.on_hash_check = told
+    machine.on_hash_check = reported
     await until(lambda: len(seen) >= times, "members are compared")
-    machine.on_hash_check = tell
+    machine.on_hash_check = on_check
 
 
 async def test_members_with_equal_keys_raise_nothing(members: Members) -> None:
@@ -154,5 +154,5 @@ async def test_a_member_that_differs_raises_an_alarm_for_itself(
     for server in servers:
         with pytest.raises(errors.Corrupt):
             await put(server.store, b"a")
-    # Reading goes on, so that somebody can look.
+    # Reading goes on, so that an operator can look.
     await leader.store.range(rq.RangeRequest(b"a"))

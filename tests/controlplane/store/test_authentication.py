@@ -62,7 +62,7 @@ async def test_a_token_is_known_on_every_member(members: Members) -> None:
                 await other.put(rq.PutRequest(b"b"), user=anna)
 
 
-async def test_a_token_that_nobody_gave_out_is_not_known(members: Members) -> None:
+async def test_a_token_that_was_never_issued_is_not_known(members: Members) -> None:
     (store,) = await start(members, 1)
     token = await login(store, "anna", "anna's")
     secret, _, index = token.partition(".")
@@ -133,7 +133,7 @@ async def test_a_request_that_was_overtaken_by_a_change_is_refused(members: Memb
         await store.txn(rq.TxnRequest((), (rq.RangeRequest(b"a"),)), user=anna)
 
 
-async def test_while_it_is_off_nobody_needs_to_be_known(members: Members) -> None:
+async def test_while_it_is_off_no_user_needs_to_be_known(members: Members) -> None:
     (store,) = await start(members, 1)
     token = await login(store, "root", "secret")
     await store.auth.change(auth.AuthDisableRequest(), user=await store.auth.identify(token))
@@ -154,7 +154,7 @@ async def test_a_users_name_does_not_count_towards_the_size_of_a_request(members
         await store.put(rq.PutRequest(b"a", bytes(largest + 1)), user=anna)
 
 
-async def test_leases_expire_though_nobody_asks(members: Members) -> None:
+async def test_leases_expire_without_a_user(members: Members) -> None:
     (store,) = await start(members, 1)
     root = store.auth.root()
     members.clock.hold()
@@ -206,13 +206,13 @@ async def test_what_anna_may_not_do_is_refused_and_without_a_name_too(
     assert not store.alarms.raised()
 
 
-async def test_a_lease_tells_everybody_its_time_but_not_its_keys(members: Members) -> None:
+async def test_a_lease_shows_every_user_its_time_but_not_its_keys(members: Members) -> None:
     (store,) = await start(members, 1)
     await store.lease_grant(rq.LeaseGrantRequest(60, LEASE), user=store.auth.root())
     await store.put(rq.PutRequest(b"x", b"1", LEASE), user=store.auth.root())
     anna = await store.auth.identify(certificate_name="anna")
-    told = await store.lease_time_to_live(LEASE, keys=False, user=anna)
-    assert (told.granted_ttl, list(told.keys)) == (60, [])
+    reported = await store.lease_time_to_live(LEASE, keys=False, user=anna)
+    assert (reported.granted_ttl, list(reported.keys)) == (60, [])
 
 
 async def test_a_watch_is_of_what_may_be_read(members: Members) -> None:
@@ -227,8 +227,8 @@ async def test_a_watch_is_of_what_may_be_read(members: Members) -> None:
     )
     await store.put(rq.PutRequest(b"a", b"1"), user=anna)
     async with asyncio.timeout(PATIENCE):
-        told = [await stream.next() for _ in range(3)]
-    assert [event.kv.value for event in told[2].events] == [b"1"]
+        reported = [await stream.next() for _ in range(3)]
+    assert [event.kv.value for event in reported[2].events] == [b"1"]
     stream.close()
 
 

@@ -40,7 +40,7 @@ def test_a_short_period_is_looked_at_ten_times() -> None:
     assert history(policy, 21) == {600.0: 100, 1200.0: 109}
 
 
-def test_whoever_does_not_lead_forgets_nothing_and_can_go_on_as_leader() -> None:
+def test_a_follower_compacts_nothing_and_can_go_on_as_leader() -> None:
     policy = Periodic(HOUR, started=0.0)
     assert history(policy, 25, leading=False) == {}
     assert policy.look(9000.0, 125, leading=True) == 114

@@ -116,7 +116,7 @@ async def test_what_a_member_does_not_know_it_does_not_answer(members: Members) 
         await query(99, b"", 10)
 
 
-async def test_alone_there_is_nobody_to_ask(members: Members) -> None:
+async def test_alone_there_is_no_peer_to_query(members: Members) -> None:
     (server,) = await started(members, 1)
     await check(members, server)
 

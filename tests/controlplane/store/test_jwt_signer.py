@@ -87,7 +87,7 @@ def test_only_its_own_method_and_key_count() -> None:
 
 
 def test_a_public_key_is_no_secret() -> None:
-    """Or whoever has it could sign with it."""
+    """Or anyone who has it could sign with it."""
     for key in (P256.public_key(), P256.public_key().public_bytes(PEM, PUBLIC)):
         with pytest.raises(UnfitKey):
             JwtSigner("HS256", key, None, ttl=300, clock=lambda: NOW)

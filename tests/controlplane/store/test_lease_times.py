@@ -16,7 +16,7 @@ TTL = 60
 
 
 async def grant(members: Members, elapsed: float) -> int:
-    """A lease of `TTL` seconds, of which so many have passed."""
+    """A lease of `TTL` seconds, of which this many have passed."""
     store = (await members.leader()).store
     lease = await insist(lambda: store.lease_grant(rq.LeaseGrantRequest(TTL)))
     members.clock.advance(elapsed)
@@ -60,7 +60,7 @@ async def test_a_lease_that_does_not_exist_has_no_time_anywhere(members: Members
         assert await left(server, 7) == -1
 
 
-async def test_without_a_leader_nobody_guesses(members: Members) -> None:
+async def test_without_a_leader_no_member_guesses(members: Members) -> None:
     config = StoreConfig(min_lease_ttl=1, housekeeping_interval=0.05, request_timeout=0.5)
     one, two = await members.start(2, config)
     lease = (await insist(lambda: one.store.lease_grant(rq.LeaseGrantRequest(TTL)))).id

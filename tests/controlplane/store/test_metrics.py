@@ -1,4 +1,4 @@
-"""What a member tells a Prometheus server."""
+"""What a member exports to a Prometheus server."""
 
 import asyncio
 from pathlib import Path
@@ -13,7 +13,7 @@ from podling.controlplane.wal.disk import OsDisk
 from tests.controlplane.store.members import Members
 
 
-async def test_a_member_tells_how_it_stands(members: Members) -> None:
+async def test_a_member_reports_how_it_stands(members: Members) -> None:
     (server,) = await members.start(1)
     registry = CollectorRegistry()
     StoreMetrics(registry).report(server.store)
@@ -40,7 +40,7 @@ async def test_a_member_tells_how_it_stands(members: Members) -> None:
     assert value("etcd_server_has_leader") is None
 
 
-async def test_calls_are_told_by_method_and_by_how_they_ended(members: Members) -> None:
+async def test_calls_are_reported_by_method_and_by_how_they_ended(members: Members) -> None:
     (server,) = await members.start(1)
     registry = CollectorRegistry()
     metrics = StoreMetrics(registry)

@@ -49,7 +49,7 @@ async def test_a_password_that_would_be_cut_is_refused(cheap: BcryptPasswords) -
             await cheap.hash(password)
 
 
-async def test_only_so_many_stand_in_line(
+async def test_the_queue_is_bounded(
     cheap: BcryptPasswords, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(passwords, "MAX_WAITING", 3)

@@ -140,7 +140,7 @@ async def test_a_lease_lasts_at_least_the_minimum(members: Members) -> None:
     assert (await server.store.lease_grant(rq.LeaseGrantRequest(1))).ttl == 7
 
 
-async def test_keeping_an_unknown_lease_alive_tells_so(member: Store) -> None:
+async def test_keeping_an_unknown_lease_alive_reports_it(member: Store) -> None:
     assert (await member.lease_keep_alive(rq.LeaseKeepAliveRequest(99))).ttl == 0
 
 

@@ -58,7 +58,7 @@ async def test_it_outlives_a_restart_and_is_on_no_disk(members: Members, tmp_pat
 
 
 @pytest.mark.parametrize("shown", ["0123456789abcdef.7", "a.b.c", "."])
-async def test_what_nobody_signed_is_nobodys(members: Members, shown: str) -> None:
+async def test_an_unsigned_token_has_no_user(members: Members, shown: str) -> None:
     (store,) = await start(members, signer())
     with pytest.raises(errors.InvalidAuthToken):
         await store.auth.identify(shown)
@@ -70,4 +70,4 @@ async def test_while_it_is_off_a_token_says_nothing(members: Members) -> None:
     root = await store.auth.identify(token)
     await store.auth.change(auth.AuthDisableRequest(), user=root)
     assert await store.auth.identify(token) is None
-    assert await store.auth.identify("nobody's") is None
+    assert await store.auth.identify("unsigned") is None

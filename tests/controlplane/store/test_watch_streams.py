@@ -155,7 +155,7 @@ async def test_a_negative_revision_is_refused_on_the_stream(world: World) -> Non
     assert refused.cancel_reason == "etcdserver: mvcc: required revision has been compacted"
 
 
-async def test_a_quiet_watch_that_asked_for_it_is_told_of_progress() -> None:
+async def test_a_quiet_watch_gets_requested_progress_notifications() -> None:
     world = World(progress_interval=0.02)
     world.stream.create(everything(progress_notify=True))
     await world.next()
@@ -186,8 +186,8 @@ async def test_a_large_revision_is_split_only_if_allowed() -> None:
     assert [piece.watch_id for piece in pieces] == [0, 0, 0, 1]
 
 
-async def test_many_revisions_are_told_in_responses_of_bounded_size() -> None:
-    """Clients refuse messages of more than 4 MiB unless told otherwise."""
+async def test_many_revisions_are_sent_in_responses_of_bounded_size() -> None:
+    """Clients refuse messages of more than 4 MiB by default."""
     world = World(max_response_bytes=350)
     world.stream.create(everything())
     await world.next()

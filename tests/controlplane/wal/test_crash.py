@@ -85,7 +85,7 @@ LIFE: list[Operation] = [
 
 
 def live(disk: MemoryDisk, operations: list[Operation]) -> Iterator[int]:
-    """Do them one after another, and tell how many are done."""
+    """Do them one after another, and report how many are done."""
     data_dir = DataDir.open(disk, PATH, ME, SEGMENT_BYTES)
     writer = data_dir.recover(FIRST).writer
     writer.open()()
@@ -158,7 +158,7 @@ def live_until(disk: MemoryDisk, failure: type[BaseException]) -> int | None:
 
 
 def check_acknowledged(found: StoredState, states: list[StoredState], done: int) -> None:
-    """What was found is there after so many operations, or one more."""
+    """What was found is there after this many operations, or one more."""
     around = states[done : done + 2]
     if not any(is_state(found, expected) for expected in around):
         pytest.fail(f"after {done}: {describe(found)}, none of {list(map(describe, around))}")
@@ -218,7 +218,7 @@ def test_any_sync_fails(states: list[StoredState], seed: int) -> None:
         if done is None:
             break
         disk.kill()
-        # What is read now may be in the page cache only. Whoever relies on it writes it again.
+        # What is read now may be in the page cache only. A caller that relies on it rewrites it.
         check_acknowledged(start(disk), states, done)
         written = go_on(disk)
         disk.crash()

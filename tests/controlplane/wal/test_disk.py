@@ -36,12 +36,12 @@ def test_directories_and_files_are_for_their_owner_only(tmp_path: Path) -> None:
     assert stat.S_IMODE((tmp_path / "one" / "two" / "file").stat().st_mode) == 0o600
 
 
-def test_durable_writes_are_told_with_their_time(tmp_path: Path) -> None:
-    told: list[float] = []
-    file = OsDisk(told.append).open(tmp_path / "file")
+def test_durable_writes_are_reported_with_their_time(tmp_path: Path) -> None:
+    reported: list[float] = []
+    file = OsDisk(reported.append).open(tmp_path / "file")
     file.write(0, b"no", sync=False)
     file.write(2, b"yes", sync=True)
     file.close()
 
-    assert len(told) == 1
-    assert told[0] > 0
+    assert len(reported) == 1
+    assert reported[0] > 0

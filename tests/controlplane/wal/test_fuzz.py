@@ -1,4 +1,4 @@
-"""Bytes that nobody wrote, and bytes that were written and changed since.
+"""Random bytes, and bytes that were written and changed since.
 
 Whatever is in the files: an error that names the file, or what was written. Nothing else is raised,
 nothing is made up, and nothing takes long.

@@ -16,7 +16,7 @@ from podling.cli.main import main
         (["--etcd-servers=http://127.0.0.1:1", "--tls-cert-file=c"], "--tls-private-key-file"),
     ],
 )
-def test_what_is_wrong_is_told(flags: list[str], words: str) -> None:
+def test_what_is_wrong_is_reported(flags: list[str], words: str) -> None:
     result = CliRunner().invoke(main, ["apiserver", *flags])
     assert result.exit_code != 0
     assert isinstance(result.exception, SystemExit), result.exception

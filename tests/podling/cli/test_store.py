@@ -39,7 +39,7 @@ def refused(*arguments: str, environment: dict[str, str] | None = None) -> str:
         (["stray"], "No such command 'stray'"),
     ],
 )
-def test_what_is_wrong_is_told(flags: list[str], words: str) -> None:
+def test_what_is_wrong_is_reported(flags: list[str], words: str) -> None:
     assert words in refused(*flags)
 
 
@@ -72,8 +72,8 @@ KUBEADM = """
     ],
 )
 def test_what_kubeadm_writes_is_taken(check: str, interval: str) -> None:
-    told = refused(*KUBEADM.split(), f"--{check}=true", f"--{interval}=5s", "--log-level=loud")
-    assert told.startswith("Error: --log-level: 'loud'")
+    reported = refused(*KUBEADM.split(), f"--{check}=true", f"--{interval}=5s", "--log-level=loud")
+    assert reported.startswith("Error: --log-level: 'loud'")
 
 
 def test_a_flag_may_be_in_the_environment() -> None:
@@ -86,29 +86,29 @@ def test_a_flag_may_be_in_the_environment() -> None:
 
 def test_a_flag_is_not_in_both() -> None:
     environment = {"ETCD_HEARTBEAT_INTERVAL": "500"}
-    told = refused("--heartbeat-interval=100", environment=environment)
-    assert "ETCD_HEARTBEAT_INTERVAL is shadowed by the flag --heartbeat-interval" in told
+    reported = refused("--heartbeat-interval=100", environment=environment)
+    assert "ETCD_HEARTBEAT_INTERVAL is shadowed by the flag --heartbeat-interval" in reported
 
 
 def test_a_variable_that_is_no_flag_is_warned_of() -> None:
-    told = refused("--name=", environment={"ETCD_NAMES": "a"})
-    assert "variable ETCD_NAMES is not known" in told
+    reported = refused("--name=", environment={"ETCD_NAMES": "a"})
+    assert "variable ETCD_NAMES is not known" in reported
 
 
 def test_with_a_file_of_flags_all_others_are_ignored_and_that_is_said(tmp_path: Path) -> None:
     file = tmp_path / "etcd.yaml"
     file.write_text("heartbeat-interval: 500\n")
     environment = {"ETCD_HEARTBEAT_INTERVAL": "soon", "ETCD_NAME": ""}
-    told = refused(f"--config-file={file}", "--election-timeout=9", environment=environment)
-    assert f"{file}: --election-timeout=1000 must be at least" in told
-    assert "ignored: --election-timeout, ETCD_HEARTBEAT_INTERVAL, ETCD_NAME" in told
+    reported = refused(f"--config-file={file}", "--election-timeout=9", environment=environment)
+    assert f"{file}: --election-timeout=1000 must be at least" in reported
+    assert "ignored: --election-timeout, ETCD_HEARTBEAT_INTERVAL, ETCD_NAME" in reported
 
 
 def test_the_file_may_be_named_in_the_environment(tmp_path: Path) -> None:
     file = tmp_path / "etcd.yaml"
     file.write_text("color: red\n")
-    told = refused(environment={"ETCD_CONFIG_FILE": str(file)})
-    assert told == f"Error: {file}: there is no flag color here\n"
+    reported = refused(environment={"ETCD_CONFIG_FILE": str(file)})
+    assert reported == f"Error: {file}: there is no flag color here\n"
 
 
 def test_help_has_the_flags_by_section() -> None:
@@ -120,9 +120,9 @@ def test_help_has_the_flags_by_section() -> None:
     assert "--corrupt-check-time" in text and "--experimental" not in text
 
 
-def test_the_version_is_told_in_the_form_of_etcd() -> None:
-    told = CliRunner().invoke(main, ["store", "--version"])
-    assert (told.exit_code, told.output.splitlines()[0]) == (0, f"etcd Version: {VERSION}")
+def test_the_version_is_reported_in_the_form_of_etcd() -> None:
+    reported = CliRunner().invoke(main, ["store", "--version"])
+    assert (reported.exit_code, reported.output.splitlines()[0]) == (0, f"etcd Version: {VERSION}")
 
 
 def test_files_have_commands_of_their_own(tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ def saved(tmp_path: Path) -> Path:
     return path
 
 
-def test_inspect_tells_what_is_there(directory: Path) -> None:
+def test_inspect_reports_what_is_there(directory: Path) -> None:
     done = podling("inspect", directory, "--entries", "8:")
 
     assert done.exit_code == 0
@@ -71,7 +71,7 @@ def test_inspect_ends_with_an_error_if_no_member_would_start(directory: Path) ->
         (["snapshot", "save", "f", "--user", "root:"], "did not give its state"),
     ],
 )
-def test_bad_input_is_told_in_a_line(
+def test_bad_input_is_reported_in_a_line(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], text: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -126,12 +126,12 @@ def test_restore_names_the_flag_that_is_wrong(saved: Path) -> None:
     assert "--initial-cluster: 'localhost:2380'" in done.output
 
 
-def test_recover_tells_first_and_does_then(directory: Path) -> None:
-    told = podling("recover", directory)
-    assert told.exit_code == 1
-    assert "members then:  voters a (m1, http://127.0.0.1:2390)\n" in told.output
-    assert "1 of them are not known to be committed" in told.output
-    assert "nothing was changed" in told.output
+def test_recover_reports_first_and_does_then(directory: Path) -> None:
+    reported = podling("recover", directory)
+    assert reported.exit_code == 1
+    assert "members then:  voters a (m1, http://127.0.0.1:2390)\n" in reported.output
+    assert "1 of them are not known to be committed" in reported.output
+    assert "nothing was changed" in reported.output
 
     done = podling("recover", "--data-dir", directory, "--force-new-cluster")
     assert done.exit_code == 0

@@ -9,7 +9,7 @@ from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, 
 from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import user
+from tests.controlplane.apiserver.access.attributes import user
 from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
 
 INDEX = RbacIndex()
@@ -29,7 +29,7 @@ class Recording:
     """Allows everything, and keeps what it was asked."""
 
     def authorize(self, attributes: Attributes) -> Decision:
-        self.asked = attributes
+        self.requested = attributes
         return Decision(True)
 
 
@@ -72,14 +72,14 @@ def test_others_are_reviewed_by_what_the_request_says(spec: Object, status: Obje
 
 def test_everything_the_review_says_reaches_the_authorizer() -> None:
     authorizer = Recording()
-    asked = {
+    requested = {
         "verb": "watch", "group": "apps", "version": "v1", "resource": "deployments",
         "subresource": "scale", "namespace": "web", "name": "d",
         "fieldSelector": {"requirements": [{"key": "a", "operator": "In", "values": ["b"]}]},
     }  # fmt: skip
     spec = {"user": "u", "uid": "1", "groups": ["g"], "extra": {"k": ["v", "w"]}}
-    access_reviews.subject_access(review(**spec, resourceAttributes=asked), authorizer)
-    got = authorizer.asked
+    access_reviews.subject_access(review(**spec, resourceAttributes=requested), authorizer)
+    got = authorizer.requested
     assert got.user == User("u", ("g",), "1", {"k": ("v", "w")})
     assert (got.verb, got.group, got.full_resource) == ("watch", "apps", "deployments/scale")
     assert (got.namespace, got.name, str(got.field_selector)) == ("web", "d", "a=b")
@@ -124,9 +124,9 @@ def test_selectors_that_are_not_understood_are_left_out(
     field: str, selector: Object, understood: str, error: str
 ) -> None:
     authorizer = Recording()
-    asked = review(resourceAttributes={**PODS, field: selector})
-    status = access_reviews.self_subject_access(asked, user("ann"), authorizer)
-    assert str(authorizer.asked.field_selector) == understood
+    requested = review(resourceAttributes={**PODS, field: selector})
+    status = access_reviews.self_subject_access(requested, user("ann"), authorizer)
+    assert str(authorizer.requested.field_selector) == understood
     expected = f"spec.resourceAttributes.{error}" if error else None
     assert status.get("evaluationError") == expected
 
@@ -169,16 +169,16 @@ def test_a_review_says_what_it_asks_and_of_whom(spec: Object, message: str) -> N
 
 
 def test_a_review_has_no_name() -> None:
-    asked = {"metadata": {"name": "x"}, **review(resourceAttributes=PODS)}
+    requested = {"metadata": {"name": "x"}, **review(resourceAttributes=PODS)}
     with pytest.raises(errors.Invalid, match=r"metadata: .*must be empty"):
-        access_reviews.self_subject_access(asked, user("ann"), AUTHORIZER)
+        access_reviews.self_subject_access(requested, user("ann"), AUTHORIZER)
 
 
 def test_a_local_review_is_about_its_namespace() -> None:
-    asked = {"metadata": {"namespace": "web"}, **review(user="ann", resourceAttributes=PODS)}
-    assert access_reviews.local_subject_access(asked, "web", AUTHORIZER)["allowed"]
+    requested = {"metadata": {"namespace": "web"}, **review(user="ann", resourceAttributes=PODS)}
+    assert access_reviews.local_subject_access(requested, "web", AUTHORIZER)["allowed"]
     with pytest.raises(errors.BadRequest, match="must match namespace: other"):
-        access_reviews.local_subject_access(asked, "other", AUTHORIZER)
+        access_reviews.local_subject_access(requested, "other", AUTHORIZER)
     for attributes, text in (
         ({"resourceAttributes": {**PODS, "namespace": "other"}}, "must match metadata.namespace"),
         ({"nonResourceAttributes": {"path": "/"}}, "disallowed on this kind of request"),
@@ -188,15 +188,17 @@ def test_a_local_review_is_about_its_namespace() -> None:
 
 
 def test_the_list_of_what_i_may_do() -> None:
-    asked = review(namespace="web")
-    assert access_reviews.self_subject_rules(asked, user("ann"), INDEX) == {
+    requested = review(namespace="web")
+    assert access_reviews.self_subject_rules(requested, user("ann"), INDEX) == {
         "resourceRules": [allow("get list watch", "core", "pods")],
         "nonResourceRules": [allow_paths("get", "/metrics")],
         "incomplete": False,
     }
-    lost = access_reviews.self_subject_rules(asked, user("lost"), INDEX)
+    lost = access_reviews.self_subject_rules(requested, user("lost"), INDEX)
     assert lost["evaluationError"] == 'clusterrole.rbac.authorization.k8s.io "gone" not found'
-    node = access_reviews.self_subject_rules(asked, user("system:node:n", "system:nodes"), INDEX)
+    node = access_reviews.self_subject_rules(
+        requested, user("system:node:n", "system:nodes"), INDEX
+    )
     assert node["incomplete"]
     assert node["evaluationError"] == "node authorizer does not support user rule resolution"
     with pytest.raises(errors.BadRequest, match="no namespace on request"):

@@ -7,7 +7,7 @@ from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects import meta
 from podling.kube.objects.cluster_roles import aggregated_rules
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import ask, user
+from tests.controlplane.apiserver.access.attributes import attributes_of, user
 from tests.controlplane.apiserver.access.rbac_objects import binding
 
 
@@ -141,5 +141,8 @@ def test_reconciling_twice_changes_nothing() -> None:
     ],
 )
 def test_what_the_default_roles_give(who: User, allowed: list[str], refused: list[str]) -> None:
-    may = {text: AUTHORIZER.authorize(ask(who, text)).allowed for text in [*allowed, *refused]}
+    may = {
+        text: AUTHORIZER.authorize(attributes_of(who, text)).allowed
+        for text in [*allowed, *refused]
+    }
     assert may == dict.fromkeys(allowed, True) | dict.fromkeys(refused, False)

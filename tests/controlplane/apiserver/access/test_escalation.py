@@ -6,7 +6,7 @@ from podling.controlplane.apiserver.access.escalation import EscalationCheck
 from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import user
+from tests.controlplane.apiserver.access.attributes import user
 from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
 
 RBAC = "rbac.authorization.k8s.io"
@@ -49,7 +49,7 @@ SECRETS = role("s", allow("get list", "core", "secrets"), namespace="web")
         (user("escalator"), role("any", *EVERYTHING), None),
         (user("escalator"), SECRETS, None),
         (user("escalator-of-one"), role("one", *EVERYTHING), role("one")),
-        # Whoever removes the last finalizer need not hold what the role grants.
+        # A user who removes the last finalizer need not hold what the role grants.
         (user("nobody"), SECRETS, SECRETS | {"metadata": SECRETS["metadata"] | {"finalizers": []}}),
     ],
 )
@@ -94,7 +94,7 @@ def test_roles_are_written_by_who_holds_them(who: User, written: Object, old: Ob
             'clusterroles.rbac.authorization.k8s.io "all" is forbidden: must have cluster-admin '
             "privileges to use the aggregationRule",
         ),
-        # Whoever could drop the selectors could keep others from tightening the role.
+        # A user who could drop the selectors could keep others from tightening the role.
         (
             user("reader"),
             role("all"),
@@ -104,7 +104,7 @@ def test_roles_are_written_by_who_holds_them(who: User, written: Object, old: Ob
         ),
     ],
 )
-def test_nobody_writes_a_role_with_more_than_they_hold(
+def test_no_user_writes_a_role_with_more_than_they_hold(
     who: User, written: Object, old: Object | None, text: str
 ) -> None:
     with pytest.raises(errors.Forbidden) as caught:
@@ -141,7 +141,7 @@ def test_bindings_are_written_by_who_holds_the_role(who: User, written: Object) 
         (user("binder"), binding("b", "ClusterRole/reader", "User/x", namespace="web")),
     ],
 )
-def test_nobody_binds_more_than_they_hold(who: User, written: Object) -> None:
+def test_no_user_binds_more_than_they_hold(who: User, written: Object) -> None:
     with pytest.raises(errors.Forbidden, match="attempting to grant RBAC permissions not curr"):
         CHECK.check_binding(who, written, None)
 

@@ -6,7 +6,7 @@ from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow
 from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import ask, user
+from tests.controlplane.apiserver.access.attributes import attributes_of, user
 from tests.controlplane.apiserver.access.rbac_objects import binding, role
 
 AUTHN = "authentication.k8s.io"
@@ -52,7 +52,7 @@ AUTHORIZER = RbacAuthorizer(INDEX)
 
 
 def act(who: User, wanted: User, request: str = "list pods web/") -> User:
-    return impersonation.impersonate(wanted, ask(who, request), AUTHORIZER)
+    return impersonation.impersonate(wanted, attributes_of(who, request), AUTHORIZER)
 
 
 def test_headers_say_whom_to_act_as() -> None:
@@ -72,7 +72,7 @@ def test_headers_say_whom_to_act_as() -> None:
 
 
 @pytest.mark.parametrize("header", ["Impersonate-Group", "Impersonate-Uid", "Impersonate-Extra-a"])
-def test_nobody_has_groups_without_a_name(header: str) -> None:
+def test_no_user_has_groups_without_a_name(header: str) -> None:
     with pytest.raises(errors.BadRequest, match="without impersonating a user name"):
         impersonation.wanted_user([(header, "x")])
 
@@ -166,7 +166,7 @@ def test_an_agent_acts_as_the_node_that_it_runs_on() -> None:
         ("names", User("bob", ("a",)), "list pods web/", "cannot impersonate-on:user-info:list"),
         (
             "accounts",
-            # Only one way fits an account with groups of somebody's choice.
+            # Only one way fits an account with groups of the caller's choice.
             User("system:serviceaccount:web:app", ("a",)),
             "list pods web/",
             'groups "a" is forbidden: User "accounts" cannot impersonate resource "groups" in API '
@@ -174,7 +174,9 @@ def test_an_agent_acts_as_the_node_that_it_runs_on() -> None:
         ),
     ],
 )
-def test_nobody_else_does(who: str, wanted: User, request_text: str, message: str) -> None:
+def test_other_users_cannot_impersonate(
+    who: str, wanted: User, request_text: str, message: str
+) -> None:
     with pytest.raises(errors.Forbidden) as caught:
         act(user(who), wanted, request_text)
     assert message in caught.value.message

@@ -8,7 +8,7 @@ from podling.controlplane.apiserver.access.node_authorizer import NodeAuthorizer
 from podling.controlplane.apiserver.access.node_graph import NodeGraph
 from podling.controlplane.apiserver.access.pod_references import MIRROR, Reference
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import ask, user
+from tests.controlplane.apiserver.access.attributes import attributes_of, user
 
 NODE = user("system:node:n1", "system:nodes")
 
@@ -115,7 +115,7 @@ AUTHORIZER = NodeAuthorizer(GRAPH)
     ],
 )
 def test_a_node_reaches_what_its_pods_need(text: str) -> None:
-    assert AUTHORIZER.authorize(ask(NODE, text)).allowed
+    assert AUTHORIZER.authorize(attributes_of(NODE, text)).allowed
 
 
 UNRELATED = "no relationship found between node 'n1' and this object"
@@ -180,7 +180,7 @@ UNRELATED = "no relationship found between node 'n1' and this object"
     ],
 )
 def test_a_node_reaches_nothing_else(text: str, reason: str) -> None:
-    decision = AUTHORIZER.authorize(ask(NODE, text))
+    decision = AUTHORIZER.authorize(attributes_of(NODE, text))
     assert (decision.allowed, decision.reason) == (False, reason)
 
 
@@ -190,14 +190,14 @@ def test_a_node_reaches_nothing_else(text: str, reason: str) -> None:
 )
 def test_collections_are_read_for_one_node(selector: str, allowed: bool) -> None:
     for resource in ("pods", "resourceslices.resource.k8s.io"):
-        asked = ask(NODE, f"list {resource}", selector)
-        assert AUTHORIZER.authorize(asked).allowed is allowed
+        requested = attributes_of(NODE, f"list {resource}", selector)
+        assert AUTHORIZER.authorize(requested).allowed is allowed
 
 
 def test_others_are_none_of_its_business() -> None:
-    assert AUTHORIZER.authorize(ask("ann", "list services")).reason == ""
+    assert AUTHORIZER.authorize(attributes_of("ann", "list services")).reason == ""
     nameless = user("somebody", "system:nodes")
-    decision = AUTHORIZER.authorize(ask(nameless, "list services"))
+    decision = AUTHORIZER.authorize(attributes_of(nameless, "list services"))
     assert (decision.allowed, decision.reason) == (False, 'unknown node for user "somebody"')
 
 
@@ -207,7 +207,7 @@ def test_access_follows_the_pods() -> None:
     secret = {"volumes": [{"secret": {"secretName": "s"}}]}
 
     def may(text: str = "get secrets web/s") -> bool:
-        return authorizer.authorize(ask(NODE, text)).allowed
+        return authorizer.authorize(attributes_of(NODE, text)).allowed
 
     graph.put(pod("a", "", **secret))
     assert not may()
@@ -232,8 +232,8 @@ def test_mirror_pods_give_no_access() -> None:
     mirror["metadata"]["annotations"] = {MIRROR: "hash"}
     graph.put(mirror)
     authorizer = NodeAuthorizer(graph)
-    assert not authorizer.authorize(ask(NODE, "get secrets web/s")).allowed
-    assert authorizer.authorize(ask(NODE, "get pods web/static")).allowed
+    assert not authorizer.authorize(attributes_of(NODE, "get secrets web/s")).allowed
+    assert authorizer.authorize(attributes_of(NODE, "get pods web/static")).allowed
 
 
 VOLUMES = st.lists(

@@ -13,7 +13,7 @@ from podling.controlplane.apiserver.access.pod_references import MIRROR
 from podling.controlplane.apiserver.registry.admission import Admission
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import user
+from tests.controlplane.apiserver.access.attributes import user
 from tests.controlplane.apiserver.access.writes import Existing, named, write
 
 OWNER = {

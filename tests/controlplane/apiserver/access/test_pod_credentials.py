@@ -60,14 +60,14 @@ INDEX.load(
 AUTHORIZER = RbacAuthorizer(INDEX)
 
 
-def ask_for_token(pod: str, *audiences: str, **ref: Any) -> None:
+def request_token(pod: str, *audiences: str, **ref: Any) -> None:
     bound = {"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": f"uid-of-{pod}", **ref}
     obj = {"spec": {"boundObjectRef": bound, "audiences": list(audiences)}}
     admission = write("CREATE serviceaccounts/token web/app", obj)
     pod_credentials.check(admission, EXISTING, AUTHORIZER)
 
 
-def ask_for_certificate(pod: str, **changed: str) -> None:
+def request_certificate(pod: str, **changed: str) -> None:
     spec = {
         "nodeName": "n1",
         "nodeUID": "uid-of-n1",
@@ -84,7 +84,7 @@ def ask_for_certificate(pod: str, **changed: str) -> None:
 
 @pytest.mark.parametrize("audience", ["", "vault", "a", "b", "registry"])
 def test_a_node_gets_the_tokens_that_its_pods_declare(audience: str) -> None:
-    ask_for_token("mine", audience)
+    request_token("mine", audience)
 
 
 @pytest.mark.parametrize(
@@ -102,13 +102,13 @@ def test_a_node_gets_no_other_tokens(
     pod: str, audiences: list[str], ref: dict[str, str], text: str
 ) -> None:
     with pytest.raises(errors.Forbidden) as caught:
-        ask_for_token(pod, *audiences, **ref)
+        request_token(pod, *audiences, **ref)
     assert text in caught.value.message
 
 
 def test_a_node_gets_the_certificates_that_its_pods_declare() -> None:
-    ask_for_certificate("mine")
-    ask_for_certificate("mine", signerName="example.com/more")
+    request_certificate("mine")
+    request_certificate("mine", signerName="example.com/more")
 
 
 @pytest.mark.parametrize(
@@ -123,11 +123,11 @@ def test_a_node_gets_the_certificates_that_its_pods_declare() -> None:
 )
 def test_a_node_gets_no_other_certificates(pod: str, changed: dict[str, str], text: str) -> None:
     with pytest.raises(errors.Forbidden) as caught:
-        ask_for_certificate(pod, **changed)
+        request_certificate(pod, **changed)
     assert text in caught.value.message
 
 
 @pytest.mark.parametrize("field", ["nodeUID", "podUID", "serviceAccountUID"])
 def test_what_may_only_be_news_can_be_tried_again(field: str) -> None:
     with pytest.raises(errors.Conflict):
-        ask_for_certificate("mine", **{field: "newer"})
+        request_certificate("mine", **{field: "newer"})

@@ -9,7 +9,7 @@ from podling.controlplane.apiserver.access.authz import Attributes
 from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
 from podling.controlplane.apiserver.access.policy_rules import PolicyRule, RuleSet
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import ask, user
+from tests.controlplane.apiserver.access.attributes import attributes_of, user
 
 
 def rules(*objects: Object) -> list[PolicyRule]:
@@ -55,8 +55,8 @@ def rules(*objects: Object) -> list[PolicyRule]:
 )
 def test_what_a_rule_allows(rule: Object, allowed: list[str], refused: list[str]) -> None:
     given_rules = RuleSet(rules(rule))
-    assert [text for text in allowed if not given_rules.allows(ask("u", text))] == []
-    assert [text for text in refused if given_rules.allows(ask("u", text))] == []
+    assert [text for text in allowed if not given_rules.allows(attributes_of("u", text))] == []
+    assert [text for text in refused if given_rules.allows(attributes_of("u", text))] == []
 
 
 @pytest.mark.parametrize(
@@ -150,8 +150,10 @@ def test_who_covers_a_rule_may_do_all_that_it_allows(
             for resource in (*RESOURCES, "other"):
                 for name in (*NAMES, "", "other"):
                     plural, _, part = resource.partition("/")
-                    asked = Attributes(user("u"), verb, "", True, group, plural, part, "ns", name)
-                    assert mine.allows(asked) or not theirs.allows(asked)
+                    requested = Attributes(
+                        user("u"), verb, "", True, group, plural, part, "ns", name
+                    )
+                    assert mine.allows(requested) or not theirs.allows(requested)
 
 
 @given(ANY_RULE)

@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
 from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import ask, user
+from tests.controlplane.apiserver.access.attributes import attributes_of, user
 from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
 
 
@@ -28,7 +28,7 @@ OBJECTS = (
 
 
 @pytest.mark.parametrize(
-    ("who", "asked", "reason"),
+    ("who", "requested", "reason"),
     [
         (
             user("root"),
@@ -63,13 +63,13 @@ OBJECTS = (
         ),
     ],
 )
-def test_who_is_allowed_is_told_by_which_binding(who: object, asked: str, reason: str) -> None:
-    decision = RbacAuthorizer(index(*OBJECTS)).authorize(ask(who, asked))  # type: ignore[arg-type]
+def test_an_allowed_request_names_its_binding(who: object, requested: str, reason: str) -> None:
+    decision = RbacAuthorizer(index(*OBJECTS)).authorize(attributes_of(who, requested))  # type: ignore[arg-type]
     assert (decision.allowed, decision.reason) == (True, f"RBAC: allowed by {reason}")
 
 
 @pytest.mark.parametrize(
-    ("who", "asked"),
+    ("who", "requested"),
     [
         ("ann", "list pods"),
         ("ann", "list pods other/"),
@@ -77,12 +77,12 @@ def test_who_is_allowed_is_told_by_which_binding(who: object, asked: str, reason
         ("ann", "get /metrics"),
         ("admins", "get pods web/a"),
         ("system:serviceaccount:other:app", "get secrets web/s"),
-        # A ServiceAccount without a namespace is nobody in a ClusterRoleBinding.
+        # A ServiceAccount without a namespace matches no user in a ClusterRoleBinding.
         ("system:serviceaccount:web:app", "get nodes n1"),
     ],
 )
-def test_nobody_else_is_allowed(who: str, asked: str) -> None:
-    decision = RbacAuthorizer(index(*OBJECTS)).authorize(ask(who, asked))
+def test_no_other_user_is_allowed(who: str, requested: str) -> None:
+    decision = RbacAuthorizer(index(*OBJECTS)).authorize(attributes_of(who, requested))
     assert (decision.allowed, decision.reason) == (False, "")
 
 
@@ -93,10 +93,10 @@ def test_a_refusal_names_the_roles_that_are_missing() -> None:
             binding("two", "Role/gone", "User/ann", namespace="web"),
         )
     )
-    assert authorizer.authorize(ask("ann", "get nodes n")).reason == (
+    assert authorizer.authorize(attributes_of("ann", "get nodes n")).reason == (
         'RBAC: clusterrole.rbac.authorization.k8s.io "gone" not found'
     )
-    assert authorizer.authorize(ask("ann", "get pods web/a")).reason == (
+    assert authorizer.authorize(attributes_of("ann", "get pods web/a")).reason == (
         'RBAC: [clusterrole.rbac.authorization.k8s.io "gone" not found, '
         'role.rbac.authorization.k8s.io "gone" not found]'
     )
@@ -107,7 +107,7 @@ def test_changes_count_at_once() -> None:
     authorizer = RbacAuthorizer(held)
 
     def may(who: str) -> bool:
-        return authorizer.authorize(ask(who, "get pods web/a")).allowed
+        return authorizer.authorize(attributes_of(who, "get pods web/a")).allowed
 
     assert (may("ann"), may("bob")) == (True, False)
     held.put(binding("b", "ClusterRole/reader", "User/bob"))

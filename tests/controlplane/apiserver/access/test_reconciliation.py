@@ -58,7 +58,7 @@ def test_what_is_missing_is_added_and_nothing_taken_away(
     assert reconciliation.reconcile(existing, expected) == wanted
 
 
-def test_a_binding_to_another_role_is_made_anew() -> None:
+def test_a_binding_to_another_role_is_made_again() -> None:
     expected = binding("b", "ClusterRole/r", "User/a")
     change = reconciliation.reconcile(binding("b", "ClusterRole/other", "User/a"), expected)
     assert change == Change(expected, recreate=True)

@@ -19,8 +19,8 @@ class Permitted:
         self._allowed = (verb, "signers", signers)
 
     def authorize(self, attributes: Attributes) -> Decision:
-        asked = (attributes.verb, attributes.resource, attributes.name)
-        return ALLOW if asked == self._allowed else DENY
+        requested = (attributes.verb, attributes.resource, attributes.name)
+        return ALLOW if requested == self._allowed else DENY
 
 
 @pytest.mark.parametrize(
@@ -46,11 +46,11 @@ def test_who_speaks_for_a_signer_must_be_allowed_to(
 
 
 def test_a_write_that_changes_nothing_is_not_asked_about() -> None:
-    nobody = Permitted("", "")
-    assert not signer_permissions.refusal(REQUEST, "status", User("ann"), MADE, MADE, nobody)
+    anonymous = Permitted("", "")
+    assert not signer_permissions.refusal(REQUEST, "status", User("ann"), MADE, MADE, anonymous)
 
 
-def test_nobody_becomes_a_master_by_a_request() -> None:
+def test_no_user_becomes_a_master_by_a_request() -> None:
     client = "kubernetes.io/kube-apiserver-client"
     assert "not allowed" in signer_permissions.subject_refusal(client, ["system:masters"])
     assert not signer_permissions.subject_refusal(client, ["staff"])

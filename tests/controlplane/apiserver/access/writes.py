@@ -7,7 +7,7 @@ from podling.controlplane.apiserver.access.authz import kind_of
 from podling.controlplane.apiserver.registry.admission import Admission
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.asking import user
+from tests.controlplane.apiserver.access.attributes import user
 
 NODE = user("system:node:n1", "system:nodes")
 

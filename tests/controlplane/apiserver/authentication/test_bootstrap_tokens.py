@@ -43,7 +43,7 @@ async def test_a_secret_in_kube_system_makes_a_bootstrapper(api: Api) -> None:
         {"auth-extra-groups": "system:masters"},
     ],
 )
-async def test_what_is_not_good_makes_nobody(api: Api, data: dict[str, str]) -> None:
+async def test_invalid_tokens_do_not_authenticate(api: Api, data: dict[str, str]) -> None:
     await api.create(SECRETS, secret(**data))
     await api.reached()
     with pytest.raises(InvalidToken):

@@ -50,7 +50,7 @@ def test_claims_become_a_user(config: Any, claims: Any, user: User) -> None:
         ({"required_claims": {"org": "x"}}, {}, "required claim org"),
     ],
 )
-def test_claims_that_make_nobody(config: Any, claims: Any, reason: str) -> None:
+def test_claims_that_do_not_authenticate(config: Any, claims: Any, reason: str) -> None:
     with pytest.raises(InvalidToken, match=reason):
         oidc_claims.user_of({**CLAIMS, **claims}, OidcConfig(ISSUER, "podling", **config), NOW)
 
@@ -90,7 +90,7 @@ async def test_a_provider_s_keys_verify_its_tokens(provider: OidcConfig) -> None
     assert await tokens.authenticate("x", ["api"]) is None
 
 
-async def test_a_provider_that_is_away_makes_nobody(provider: OidcConfig) -> None:
+async def test_an_unavailable_provider_authenticates_no_user(provider: OidcConfig) -> None:
     away = OidcConfig(f"https://{HOST}:1", "podling", signing_algs=("ES256",))
     text = TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": away.issuer_url})
     with pytest.raises(InvalidToken, match="verify token"):

@@ -95,9 +95,7 @@ async def test_a_token_is_good_for_its_audiences_only(api: Api, account: Object)
     )
 
 
-async def test_what_another_key_signed_or_somebody_changed_is_no_token(
-    api: Api, account: Object
-) -> None:
+async def test_a_forged_or_modified_token_is_rejected(api: Api, account: Object) -> None:
     text = await token(api)
     changed = text[:-8] + "aaaaaaaa"
     unsigned = jwt.encode(jwt.decode(text, options={"verify_signature": False}), "", "none")

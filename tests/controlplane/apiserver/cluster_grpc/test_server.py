@@ -155,7 +155,7 @@ async def test_a_page_ends_where_a_message_would_be_too_large(admin: Client) -> 
     assert (len(second.objects), second.continue_token) == (1, "")
 
 
-async def test_a_watch_tells_the_state_and_what_follows(admin: Client) -> None:
+async def test_a_watch_sends_the_state_and_what_follows(admin: Client) -> None:
     await admin.create(config_map("a"))
     watch = admin.objects.Watch(
         cluster_pb2.WatchRequest(kind=CONFIG_MAP, namespace="default", bookmarks=True)
@@ -230,7 +230,7 @@ async def test_a_caller_may_act_as_another(admin: Client) -> None:
         assert 'User "bob" cannot' in status["message"]
 
 
-async def test_nobody_comes_in_without_a_certificate(
+async def test_a_client_certificate_is_required(
     server: GrpcServer, certificates: Certificates
 ) -> None:
     ca = certificates.path("ca.crt").read_bytes()
@@ -246,7 +246,9 @@ async def test_messages_share_a_budget_and_are_not_waited_for(
     pem = certificates.path
     tls = TlsFiles(str(pem("server.crt")), str(pem("server.key")), str(pem("ca.crt")))
 
-    async def check(seconds: float, call: Callable[[grpc.aio.Channel], Any], *told: Any) -> None:
+    async def check(
+        seconds: float, call: Callable[[grpc.aio.Channel], Any], *reported: Any
+    ) -> None:
         config = GrpcServerConfig(
             f"{HOST}:0", tls, "1.2.3", message_bytes_max=MEGABYTE, message_seconds=seconds
         )
@@ -255,7 +257,7 @@ async def test_messages_share_a_budget_and_are_not_waited_for(
         try:
             async with connect(server, certificates, "admin") as channel:
                 code, status = await refused(call(channel))
-                assert (code, status["code"]) == told
+                assert (code, status["code"]) == reported
             assert server.messages.budget.left == MEGABYTE
         finally:
             await server.stop()
@@ -278,7 +280,7 @@ async def test_a_compressed_message_is_refused(admin: Client) -> None:
     assert caught.value.code() == grpc.StatusCode.UNIMPLEMENTED
 
 
-async def test_the_cluster_tells_its_replicas(admin: Client) -> None:
+async def test_the_cluster_reports_its_replicas(admin: Client) -> None:
     status = await admin.cluster.Status(cluster_pb2.StatusRequest())
     assert (status.replica, status.leader, status.version) == ("replica-2", "replica-1", "1.2.3")
     roles = [(one.name, one.role) for one in status.replicas]

@@ -1,4 +1,4 @@
-"""Programs of others, on a kind that nobody knew before: kubectl, and a kopf operator."""
+"""Programs of others, on a newly defined kind: kubectl, and a kopf operator."""
 
 import asyncio
 import json

@@ -60,7 +60,7 @@ async def test_bad_objects_are_refused_with_upstreams_words(api: Api) -> None:
     assert "other" not in (await api.create(CRONTABS, crontab(other=1)))["spec"]
 
 
-async def test_nobody_can_apply_what_the_schema_does_not_know(api: Api) -> None:
+async def test_no_user_can_apply_what_the_schema_does_not_know(api: Api) -> None:
     await define(api)
     refused = await api.ask(
         "PATCH",

@@ -38,7 +38,7 @@ def test_a_resource_list_has_subresources_with_the_kind_of_their_body() -> None:
     assert "group" not in resources["deployments/status"]
 
 
-def test_the_aggregated_form_tells_everything_in_two_documents() -> None:
+def test_the_aggregated_form_lists_everything_in_two_documents() -> None:
     core, rest = read("/api", AGGREGATED), read("/apis", AGGREGATED)
     assert core["apiVersion"] == "apidiscovery.k8s.io/v2"
     [group] = core["items"]

@@ -22,7 +22,7 @@ async def seen(api: Api) -> Object:
 
 
 async def change_unseen(api: Api, data: dict[str, str]) -> str:
-    """Somebody else writes; returns the new resourceVersion."""
+    """Another client writes; returns the new resourceVersion."""
     key = CATALOGUE.of(CONFIG_MAP).storage_key("default", "a")
     current = (await api.storage.get(key)).kv
     assert current is not None

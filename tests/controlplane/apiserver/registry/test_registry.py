@@ -309,7 +309,7 @@ async def test_too_many_proposals_are_asked_to_come_again(api: Api) -> None:
 async def test_a_plain_patch_survives_others_who_are_quicker(api: Api) -> None:
     await api.create(CONFIG_MAPS, config_map("a", {"n": "0"}))
     url = f"{CONFIG_MAPS}/a"
-    # Each attempt finds the object changed by somebody else, until the third.
+    # Each attempt finds the object changed by another client, until the third.
     real, left = api.storage.put, [2]
 
     async def put(key: bytes, value: bytes, *, expected_revision: int, **options: Any) -> object:

@@ -1,4 +1,4 @@
-"""Quotas at the API server: what it refuses, and that the sum is right whoever writes."""
+"""Quotas at the API server: what it refuses, and that the sum is right with any writer."""
 
 import asyncio
 from typing import Any

@@ -72,7 +72,7 @@ def test_other_paths_are_no_resources(path: str, clean: str | None) -> None:
     assert route.path == (clean or path)
 
 
-def test_a_field_selector_on_the_name_is_told_to_the_authoriser() -> None:
+def test_a_field_selector_on_the_name_is_passed_to_the_authoriser() -> None:
     query = {"fieldSelector": "metadata.name=n,spec.unschedulable=false"}
     assert routes.parse("GET", "/api/v1/nodes", query).selected_name == "n"
     assert routes.parse("GET", "/api/v1/nodes", {"fieldSelector": "=\\"}).selected_name == ""

@@ -31,7 +31,7 @@ def test_scale_is_a_kind_of_another_group() -> None:
     assert "scale" not in CATALOGUE.of(kinds.POD).subresources
 
 
-async def test_who_creates_what_nothing_acts_on_is_told(api: Api) -> None:
+async def test_creating_an_inactive_kind_returns_a_warning(api: Api) -> None:
     policy = {"metadata": {"name": "a"}, "spec": {"podSelector": {}}}
     reply = await api.post(kinds.NETWORK_POLICY.path("default"), policy)
     assert reply.status == 201

@@ -29,7 +29,7 @@ def certificates(tmp_path: Path) -> Certificates:
 
 
 class Peer:
-    """A client that does only what it is told."""
+    """A client that the test drives step by step."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -70,7 +70,9 @@ async def peer(server: Server, user: str = "", *, tls: bool = True) -> AsyncIter
 
 
 @pytest.mark.parametrize("user", ["", "nobody"])
-async def test_nobody_sends_a_body_who_may_not(certificates: Certificates, user: str) -> None:
+async def test_the_body_of_an_unauthorised_request_is_not_read(
+    certificates: Certificates, user: str
+) -> None:
     async with running_server(certificates) as server, peer(server, user) as client:
         client.post(3 * MEGABYTE, body=b"{")
         assert (await client.answer())[0] == 403

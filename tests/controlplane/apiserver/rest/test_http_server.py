@@ -1,4 +1,4 @@
-"""The HTTPS face: identities, bounds, streams, stopping. Real sockets."""
+"""The HTTPS frontend: identities, bounds, streams, stopping. Real sockets."""
 
 import asyncio
 import io
@@ -52,13 +52,13 @@ async def test_a_certificate_says_who_is_asking(server: Server) -> None:
 
 
 @pytest.mark.parametrize("path", ["/healthz", "/livez", "/readyz", "/version"])
-async def test_anybody_may_ask_for_health_and_version(server: Server, path: str) -> None:
+async def test_health_and_version_are_public(server: Server, path: str) -> None:
     async with session(server, "") as client, client.get(path) as answer:
         assert answer.status == 200
 
 
 @pytest.mark.parametrize("path", ["/metrics", "/api", "/apis", "/openapi/v3", "/nonsense"])
-async def test_anybody_may_ask_for_nothing_else(server: Server, path: str) -> None:
+async def test_nothing_else_is_public(server: Server, path: str) -> None:
     async with session(server, "") as client, client.get(path) as answer:
         assert answer.status == 403
 
@@ -142,7 +142,7 @@ async def test_a_strange_request_line_is_answered(server: Server, target: str, s
         await writer.wait_closed()
 
 
-async def test_a_watch_is_told_at_once_and_ends_in_chunks(
+async def test_a_watch_is_answered_at_once_and_ends_in_chunks(
     server: Server, admin: aiohttp.ClientSession
 ) -> None:
     query = {"watch": "1", "resourceVersion": "1", "timeoutSeconds": "1"}

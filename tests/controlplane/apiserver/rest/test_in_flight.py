@@ -25,7 +25,7 @@ def fill(stack: ExitStack, limits: InFlight, verb: str, user: User) -> int:
     raise AssertionError("there is no limit")
 
 
-def test_nobody_takes_the_place_of_others() -> None:
+def test_no_user_takes_the_place_of_others() -> None:
     limits = InFlight(InFlightConfig(reads_max=5, writes_max=3))
     with ExitStack() as stack:
         assert fill(stack, limits, "create", User("greedy")) == 3

@@ -76,7 +76,7 @@ def test_ports() -> None:
 
 
 async def answer(request: web.Request) -> web.StreamResponse:
-    """Tells what came, or echoes over a WebSocket."""
+    """Describes the request, or echoes over a WebSocket."""
     if request.headers.get("Upgrade"):
         socket = web.WebSocketResponse()
         await socket.prepare(request)
@@ -99,9 +99,9 @@ async def answer(request: web.Request) -> web.StreamResponse:
         return compressed
     if request.path == "/page":
         return web.Response(text='<a href="/b">b</a>', content_type="text/html")
-    told = [request.method, request.raw_path, (await request.read()).decode()]
-    told += [request.headers.get(name, "") for name in ("Authorization", "Cookie")]
-    return web.Response(status=418, text=" ".join(told), headers={"X-Own": "1"})
+    reported = [request.method, request.raw_path, (await request.read()).decode()]
+    reported += [request.headers.get(name, "") for name in ("Authorization", "Cookie")]
+    return web.Response(status=418, text=" ".join(reported), headers={"X-Own": "1"})
 
 
 @pytest.fixture
@@ -134,8 +134,12 @@ async def test_every_method_and_a_web_socket(proxied: aiohttp.ClientSession) -> 
         headers = {"Authorization": "Basic x", "Cookie": "y=z", "Accept": "text/html"}
         data = None if method == "GET" else b"body"
         async with proxied.request(method, path, data=data, headers=headers) as reply:
-            told = f"{method} /b%2Fc?d=%20&d=e {'' if data is None else 'body'}  y=z"
-            assert (reply.status, await reply.text(), reply.headers["X-Own"]) == (418, told, "1")
+            reported = f"{method} /b%2Fc?d=%20&d=e {'' if data is None else 'body'}  y=z"
+            assert (reply.status, await reply.text(), reply.headers["X-Own"]) == (
+                418,
+                reported,
+                "1",
+            )
     async with proxied.ws_connect(f"{PODS}/a/proxy/") as socket:
         await socket.send_str("hello")
         assert await socket.receive_str() == "hello"
@@ -190,7 +194,7 @@ async def test_a_path_without_a_slash_gets_one(proxied: aiohttp.ClientSession) -
         assert (reply.status, reply.headers["Location"]) == (301, f"{PODS}/a/proxy/?b=c")
 
 
-async def test_nobody_there(proxied: aiohttp.ClientSession) -> None:
+async def test_an_unreachable_server_is_an_error(proxied: aiohttp.ClientSession) -> None:
     async with proxied.get(f"{PODS}/a:1/proxy/") as reply:
         assert (reply.status, (await reply.json())["reason"]) == (503, "ServiceUnavailable")
 

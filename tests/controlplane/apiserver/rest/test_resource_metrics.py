@@ -1,4 +1,4 @@
-"""metrics.k8s.io: what node agents tell, as `kubectl top` and autoscalers read it."""
+"""metrics.k8s.io: what node agents report, as `kubectl top` and autoscalers read it."""
 
 from typing import Any
 
@@ -65,7 +65,7 @@ async def test_a_node_that_cannot_be_asked_is_left_out(api: Api) -> None:
     assert (await api.get(f"{METRICS}/nodes")).json["items"] == []
 
 
-async def test_discovery_tells_of_it(api: Api) -> None:
+async def test_discovery_lists_it(api: Api) -> None:
     listed = (await api.get(METRICS)).json["resources"]
     assert [(each["name"], each["verbs"]) for each in listed] == [
         ("nodes", ["get", "list"]),

@@ -114,7 +114,7 @@ async def test_an_unknown_subresource_is_not_found(api: Api) -> None:
 METHODS = {"get": "GET", "create": "POST", "update": "PUT", "patch": "PATCH", "delete": "DELETE"}
 
 
-async def test_discovery_tells_of_every_subresource_that_is_served_and_of_no_other(
+async def test_discovery_lists_every_subresource_that_is_served_and_of_no_other(
     api: Api,
 ) -> None:
     for resource in CATALOGUE:
@@ -183,7 +183,7 @@ async def test_a_pod_without_node_has_no_log(api: Api) -> None:
     assert (reply.status, "does not have a host" in reply.json["message"]) == (400, True)
 
 
-async def test_a_node_agent_that_cannot_help_is_told(api: Api) -> None:
+async def test_a_node_agent_that_cannot_help_is_reported(api: Api) -> None:
     await logged_pod(api)
     api.node_logs.status, api.node_logs.lines = 400, [b"container is waiting to start"]
     reply = await api.get(f"{PODS}/a/log")

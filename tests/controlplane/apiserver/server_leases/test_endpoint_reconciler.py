@@ -51,7 +51,7 @@ def on_virtual_time(test: Test) -> Callable[[], None]:
     @functools.wraps(test)
     def run() -> None:
         failures: list[str] = []
-        time = VirtualTime(lambda *told: failures.append(str(told)))
+        time = VirtualTime(lambda *reported: failures.append(str(reported)))
         task = time.new_loop("servers").create_task(test())
         time.run_until(task.done, lambda loop: None)
         task.result()
@@ -115,7 +115,7 @@ def at(endpoint: Endpoint) -> Any:
 
 
 async def addresses(api: Api) -> list[str]:
-    """Of the Service, as this server tells them."""
+    """Of the Service, as this server publishes them."""
     listed = (await api.get(SLICES)).json["items"]
     return sorted(
         f"{each['addresses'][0]}:{found['ports'][0]['port']}"
@@ -130,7 +130,7 @@ async def until_they_are(wanted: list[Endpoint], api: Api, seconds: float) -> No
             while await addresses(api) != [str(endpoint) for endpoint in wanted]:  # noqa: ASYNC110
                 await asyncio.sleep(0.1)
     except TimeoutError:
-        raise AssertionError(f"{wanted} were told not in {seconds} s") from None
+        raise AssertionError(f"{wanted} were not published in {seconds} s") from None
 
 
 async def keys(store: MemoryStorage) -> list[str]:
@@ -139,7 +139,7 @@ async def keys(store: MemoryStorage) -> list[str]:
 
 
 @on_virtual_time
-async def test_both_are_told_as_soon_as_they_are_ready_and_gone_as_soon_as_they_stop() -> None:
+async def test_both_are_published_as_soon_as_they_are_ready_and_gone_as_soon_as_they_stop() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first:
         async with running_api(store, at(B)) as second:
@@ -166,10 +166,10 @@ async def test_the_dead_is_gone_when_its_lease_has_ended_and_may_come_back() -> 
 async def test_those_that_live_stay_and_cost_two_writes_a_renewal() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first, running_api(store, at(B)):
-        (told,) = (await first.get(SLICES)).json["items"]
+        (reported,) = (await first.get(SLICES)).json["items"]
         before = store.revision
         await asyncio.sleep(100 * RENEWAL)
-        assert (await first.get(SLICES)).json["items"] == [told]
+        assert (await first.get(SLICES)).json["items"] == [reported]
         assert store.revision - before <= 2 * 100, "only the two keys were written"
 
 
@@ -196,7 +196,7 @@ async def test_a_process_that_stops_late_leaves_its_successor_alone() -> None:
 
 
 @on_virtual_time
-async def test_who_saw_the_keys_before_one_was_removed_does_not_tell_of_it() -> None:
+async def test_a_server_with_a_stale_view_does_not_publish_a_removed_key() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first, TaskSet("test") as tasks:
         stopping = running_api(store, at(B))
@@ -222,7 +222,7 @@ class SlowLine(Line):
 
 
 @on_virtual_time
-async def test_nobody_drops_itself() -> None:
+async def test_no_server_drops_itself() -> None:
     store = MemoryStorage()
     async with running_api(LostLeases(store), at(A)) as api:
         assert await addresses(api) == [str(A)]
@@ -241,7 +241,7 @@ class LostLeases(Line):
 
 
 @on_virtual_time
-async def test_the_last_one_that_stops_is_told_no_more() -> None:
+async def test_the_last_one_that_stops_is_published_no_more() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)):
         pass
@@ -258,12 +258,12 @@ async def test_what_people_do_to_the_slices_is_set_right() -> None:
         stolen = {"metadata": {"labels": None}, "endpoints": [{"addresses": ["10.0.0.9"]}]}
         assert (await api.patch(f"{SLICES}/kubernetes", stolen)).status == 200
         await until_they_are([A], api, RENEWAL + 1)
-        (told,) = (await api.get(SLICES)).json["items"]
-        assert told["metadata"]["labels"] == {"kubernetes.io/service-name": "kubernetes"}
+        (reported,) = (await api.get(SLICES)).json["items"]
+        assert reported["metadata"]["labels"] == {"kubernetes.io/service-name": "kubernetes"}
 
 
 @on_virtual_time
-async def test_a_kube_apiserver_on_the_same_store_is_told_with_the_own_port() -> None:
+async def test_a_kube_apiserver_on_the_same_store_is_published_with_the_own_port() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as api:
         theirs = lease_keys.PREFIX + b"10.0.0.7"
@@ -291,7 +291,7 @@ async def test_a_key_that_came_from_a_backup_is_removed() -> None:
 
 
 @on_virtual_time
-async def test_after_the_store_was_away_for_long_nobody_is_dropped() -> None:
+async def test_after_the_store_was_away_for_long_no_server_is_dropped() -> None:
     store = MemoryStorage()
     lines = Line(store), Line(store)
     async with running_api(lines[0], at(A)) as first, running_api(lines[1], at(B)):
@@ -304,7 +304,7 @@ async def test_after_the_store_was_away_for_long_nobody_is_dropped() -> None:
 
 
 @on_virtual_time
-async def test_many_that_start_at_once_are_all_told() -> None:
+async def test_many_that_start_at_once_are_all_published() -> None:
     store = MemoryStorage()
     many = [Endpoint(f"10.0.0.{n}", 6443 + n % 3) for n in range(1, 10)]
     async with running_api(store, at(A)) as api:
@@ -327,7 +327,7 @@ async def test_a_store_that_takes_no_writes_can_still_be_read() -> None:
 
 
 @on_virtual_time
-async def test_a_server_that_stops_before_the_cluster_is_there_is_never_told_of() -> None:
+async def test_a_server_that_stops_before_the_cluster_is_there_is_never_published() -> None:
     store = MemoryStorage()
     full = FullStore(store)
     world = ApiCoreDependencies(
@@ -337,7 +337,7 @@ async def test_a_server_that_stops_before_the_cluster_is_there_is_never_told_of(
     await core.start()
     try:
         await core.withdraw()
-        assert core.checks()["shutdown"], "nobody should be sent here any more"
+        assert core.checks()["shutdown"], "no client should be sent here any more"
         full.is_full = False
         await asyncio.sleep(RENEWAL)  # requests are still being finished
         assert core.checks()["bootstrap"] == "", "the cluster is there now"
@@ -365,6 +365,6 @@ class FullStore(Line):
 
 
 @pytest.mark.parametrize("endpoint", [A, Endpoint("fd00::1", 6443)])
-async def test_addresses_of_both_families_can_be_told(endpoint: Endpoint) -> None:
+async def test_addresses_of_both_families_can_be_published(endpoint: Endpoint) -> None:
     async with running_api(config=at(endpoint)) as api:
         assert await addresses(api) == [f"{endpoint.address}:{endpoint.port}"]

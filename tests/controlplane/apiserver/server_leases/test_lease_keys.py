@@ -14,14 +14,14 @@ from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
         (Endpoint("fd00::1", 6443), "[fd00::1]:6443"),
     ],
 )
-def test_a_key_tells_address_and_port(endpoint: Endpoint, name: str) -> None:
+def test_a_key_contains_address_and_port(endpoint: Endpoint, name: str) -> None:
     key = lease_keys.key(endpoint)
     assert key == b"/registry/masterleases/" + name.encode()
     assert lease_keys.parse(key, 1) == endpoint
 
 
 @pytest.mark.parametrize("address", ["10.0.0.1", "fd00::1"])
-def test_the_key_of_a_kube_apiserver_tells_no_port(address: str) -> None:
+def test_the_key_of_a_kube_apiserver_contains_no_port(address: str) -> None:
     assert lease_keys.parse(lease_keys.PREFIX + address.encode(), 7) == Endpoint(address, 7)
 
 

@@ -44,15 +44,15 @@ def servers(*texts: str) -> list[Endpoint]:
 
 def brief(writes: Iterable[Write]) -> list[str]:
     """`Create kubernetes 6443: 10.0.0.1 10.0.0.2`"""
-    told = []
+    reported = []
     for write in writes:
         obj = write.obj
         text = f"{type(write).__name__} {meta.name(obj)}"
         if not isinstance(write, Remove):
             addresses = " ".join(each["addresses"][0] for each in obj["endpoints"])
             text += f" {obj['ports'][0]['port']}: {addresses}"
-        told.append(text.strip())
-    return told
+        reported.append(text.strip())
+    return reported
 
 
 A, B = "10.0.0.1/6443", "10.0.0.2/6443"
@@ -148,7 +148,7 @@ SIX = "fd00::1/6443"
             ["Replace kubernetes 6443:", "Remove kubernetes-ipv4-6444"],
             id="the last server stops",
         ),
-        pytest.param([], [], [], id="nobody, and nothing there"),
+        pytest.param([], [], [], id="no servers, and nothing there"),
     ],
 )
 def test_what_is_written(living: list[str], slices: list[Object], written: list[str]) -> None:
@@ -175,7 +175,7 @@ def after(writes: Iterable[Write], slices: Iterable[Object]) -> list[Object]:
     return list(there.values())
 
 
-def test_a_slice_that_somebody_has_left_without_ports_is_set_right() -> None:
+def test_a_slice_that_a_user_has_left_without_ports_is_set_right() -> None:
     bare = slice_of("kubernetes", ["10.0.0.1"], 6443)
     del bare["ports"]
     assert brief(plan(servers(A), [bare])) == ["Replace kubernetes 6443: 10.0.0.1"]

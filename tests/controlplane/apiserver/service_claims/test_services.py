@@ -10,7 +10,7 @@ from podling.controlplane.apiserver.service_claims.claim_repair import ClaimRepa
 from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
 from podling.controlplane.apiserver.service_claims.service_addresses import (
     CLAIMS,
-    Claims,
+    AddressClaims,
     ServiceRange,
 )
 from podling.controlplane.apiserver.storage import interface as storage
@@ -88,9 +88,9 @@ async def test_creating_an_existing_service_again_leaves_its_claim(api: Api) -> 
 async def test_leftover_claims_are_freed_and_missing_ones_made(api: Api) -> None:
     created = await api.create(SERVICES, service("s"))
     ghost: Object = {"metadata": {"name": "ghost", "namespace": "default"}}
-    old = Claims(api.storage, lambda: NOW - 3600, Ids())
+    old = AddressClaims(api.storage, lambda: NOW - 3600, Ids())
     await old.take("127.9.2.2", ghost)
-    fresh = Claims(api.storage, lambda: NOW, Ids())
+    fresh = AddressClaims(api.storage, lambda: NOW, Ids())
     await fresh.take("127.9.2.3", ghost)
     await fresh.release(created["spec"]["clusterIP"], created)
     ports = NodePorts(api.storage, random.Random(1))
@@ -126,7 +126,7 @@ async def test_node_ports_are_handed_out_kept_and_given_back(api: Api) -> None:
 
 async def test_node_ports_without_a_service_are_freed_at_the_second_look(api: Api) -> None:
     ports = NodePorts(api.storage, random.Random(1))
-    claims = Claims(api.storage, lambda: NOW, Ids())
+    claims = AddressClaims(api.storage, lambda: NOW, Ids())
     created = await api.create(SERVICES, service("s", type="NodePort"))
     (mine,) = (port["nodePort"] for port in created["spec"]["ports"])
     await ports.release([mine])

@@ -1,4 +1,4 @@
-"""What is told of a connection to etcd that cannot be made. (Others: `test_etcd_storage`.)"""
+"""What is reported of a connection to etcd that cannot be made. (Others: `test_etcd_storage`.)"""
 
 import grpc
 import grpc.aio

@@ -132,7 +132,7 @@ async def test_members_that_are_not_there_are_passed_over(endpoint: str) -> None
         await storage.stop()
 
 
-async def test_a_member_that_hangs_keeps_nobody_from_reading(endpoint: str) -> None:
+async def test_a_member_that_hangs_keeps_no_client_from_reading(endpoint: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as hung:
         [_, port] = hung.getsockname()
         storage = EtcdStorage(EtcdConfig([endpoint, f"127.0.0.1:{port}"], patience=1.0))
@@ -186,7 +186,7 @@ async def test_the_only_member_may_be_too_busy_to_shake_hands() -> None:
 
 
 async def test_who_writes_to_a_watch_while_it_is_closed_goes_on() -> None:
-    """The call is cancelled, and not the task of whoever asks it for progress."""
+    """The call is cancelled, and not the task that requests progress."""
     more_than_is_sent_unread = rpc_pb2.WatchCreateRequest(key=bytes(10_000_000))
     async with silent_member() as address, grpc.aio.insecure_channel(address) as channel:
         call = rpc_pb2_grpc.WatchStub(channel).Watch()

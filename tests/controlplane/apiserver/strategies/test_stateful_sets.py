@@ -95,7 +95,7 @@ def test_its_name_begins_hostnames() -> None:
         ({"spec.podManagementPolicy": "Parallel"}, ["spec.podManagementPolicy"]),
     ],
 )
-def test_what_pods_are_told_apart_by_never_changes(changes: Changes, fields: list[str]) -> None:
+def test_fields_that_identify_pods_are_immutable(changes: Changes, fields: list[str]) -> None:
     errors = update_refusals(STATEFUL_SET, changes)
     assert [error.partition(":")[0] for error in errors] == fields
     assert all(error.endswith("field is immutable") for error in errors)

@@ -132,7 +132,7 @@ ADDRESSES = [{"ip": "10.0.0.1"}, {"ip": "10.0.0.2"}]
     ],
     ids=lambda found: found.kind if isinstance(found, Kind) else "",
 )
-def test_a_row_tells_what_the_object_says(kind: Kind, fields: dict[str, Any], shown: str) -> None:
+def test_a_row_shows_what_the_object_says(kind: Kind, fields: dict[str, Any], shown: str) -> None:
     assert "|".join(str(cell) for cell in show(kind, **fields).values()) == shown
 
 

@@ -82,7 +82,7 @@ async def test_an_index_follows_every_event(cached: Cached) -> None:
     assert await cached.values() == {"b": "3"}
 
 
-async def test_an_index_begins_anew_with_the_cache(cached: Cached) -> None:
+async def test_an_index_begins_from_scratch_with_the_cache(cached: Cached) -> None:
     assert await cached.values() == {"a": "1"}
     cached.storage.drop_watches(Unavailable("lost"))
     await cached.delete("a")

@@ -238,7 +238,7 @@ async def test_a_long_list_is_written_in_pieces_and_whole(api: Api) -> None:
     assert len(listed["items"]) == 30
 
 
-async def test_a_form_nobody_can_give_is_not_acceptable(api: Api) -> None:
+async def test_an_unsupported_media_type_is_not_acceptable(api: Api) -> None:
     reply = await api.get(CONFIG_MAPS, accept="text/html")
     assert (reply.status, reply.json["reason"]) == (406, "NotAcceptable")
 

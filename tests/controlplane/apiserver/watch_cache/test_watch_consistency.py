@@ -1,7 +1,7 @@
 """Whatever happens, a client that lists and watches ends with what the store holds.
 
 Random writes, with the store's watch breaking, history being forgotten and watches ending in
-between. The client does what every informer does: list, watch, and list again when told to.
+between. The client does what every informer does: list, watch, and list again after a 410.
 """
 
 import asyncio
@@ -56,7 +56,7 @@ class Follower:
 
     def take(self, what: str, obj: Object, after: int) -> None:
         name, version = obj["metadata"]["name"], _version(obj)
-        assert int(version) > after, f"{what} {name} at {version} was told already ({after})"
+        assert int(version) > after, f"{what} {name} at {version} was sent already ({after})"
         if what == "DELETED":
             assert self.known.pop(name, None) is not None, f"{name} was not known"
         else:

@@ -178,7 +178,7 @@ async def test_a_watch_ends_in_time_with_a_bookmark(api: Api) -> None:
     assert api.core.cache.watch_count() == 0
 
 
-async def test_a_watch_that_is_too_old_is_told() -> None:
+async def test_a_watch_that_is_too_old_expires() -> None:
     config = ApiCoreConfig(
         podling_version="t",
         service_range="127.9.0.0/18",
@@ -241,7 +241,7 @@ async def test_a_watch_survives_the_stores_absence(api: Api) -> None:
     assert await watch.brief(2) == ["ADDED a", "ADDED b"]
 
 
-async def test_forgotten_history_ends_watches_and_loads_anew(api: Api) -> None:
+async def test_forgotten_history_ends_watches_and_loads_again(api: Api) -> None:
     watch = await api.watch(f"{CONFIG_MAPS}?resourceVersion={await version(api)}")
     await api.create(CONFIG_MAPS, config_map("a"))
     await watch.brief(1)

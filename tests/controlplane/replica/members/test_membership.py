@@ -69,7 +69,7 @@ def test_a_missing_field_is_named(field: str) -> None:
         decode(json.dumps(value).encode())
 
 
-def test_raft_is_told_who_votes() -> None:
+def test_the_raft_configuration_has_the_voters() -> None:
     mixed = THREE.with_added(4, Member("", ("http://4",), learner=True))
     configuration = configuration_of(mixed)
 
@@ -100,7 +100,7 @@ def test_changes_are_counted_and_leave_the_rest_alone() -> None:
     }
 
 
-def test_telling_what_is_known_is_no_change() -> None:
+def test_publishing_what_is_known_is_no_change() -> None:
     assert THREE.with_published(2, "m2", ()) is THREE
 
 

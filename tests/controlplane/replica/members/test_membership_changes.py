@@ -73,8 +73,8 @@ async def ends_removed(group: Group, number: int) -> None:
     group.failures.clear()
 
 
-async def comes_back_in_vain(group: Group, number: int) -> None:
-    """It may know from its disk that it was removed, or is told."""
+async def is_refused_on_return(group: Group, number: int) -> None:
+    """It may know from its disk that it was removed, or is notified."""
     try:
         await group.start(number)
     except MemberRemoved:
@@ -189,12 +189,12 @@ async def test_a_dead_member_is_replaced(tmp_path: Path) -> None:
         assert group.ledgers[4].restored >= 1
 
 
-async def test_a_removed_member_that_was_away_is_told_so_and_ends(tmp_path: Path) -> None:
+async def test_a_removed_member_that_was_away_is_notified_and_ends(tmp_path: Path) -> None:
     async with changing_group(tmp_path) as (group, _):
         away = (await group.leader_id()) % 3 + 1
         await group.stop(away)
         await (await group.leader()).remove_member(away)
-        await comes_back_in_vain(group, away)
+        await is_refused_on_return(group, away)
         (await group.leader()).status()
 
 
@@ -205,7 +205,7 @@ async def test_a_removed_member_that_comes_back_ends(tmp_path: Path) -> None:
         leader = await group.leader_id()
         await group.replicas[leader].remove_member(leader)
         await ends_removed(group, leader)
-        await comes_back_in_vain(group, leader)
+        await is_refused_on_return(group, leader)
 
 
 async def test_a_member_whose_disk_says_that_it_was_removed_does_not_start(tmp_path: Path) -> None:
@@ -348,22 +348,22 @@ async def test_publishing_what_is_known_changes_nothing(tmp_path: Path) -> None:
         assert membership.version == 0
 
 
-async def test_subscribers_are_told_of_every_change(tmp_path: Path) -> None:
+async def test_subscribers_are_notified_of_every_change(tmp_path: Path) -> None:
     async with changing_group(tmp_path) as (group, _):
         follower = (await group.followers())[0]
-        told: list[Membership] = []
-        unsubscribe = follower.subscribe_membership(told.append)
+        reported: list[Membership] = []
+        unsubscribe = follower.subscribe_membership(reported.append)
         leader = await group.leader()
         await leader.update_member(1, ("http://elsewhere",))
-        await until(lambda: told, "told")
+        await until(lambda: reported, "notified")
         unsubscribe()
         await leader.update_member(1, ("http://1",))
         await until(lambda: follower.membership.version == 2, "changed again")
 
-        assert [each.members[1].peer_urls for each in told] == [("http://elsewhere",)]
+        assert [each.members[1].peer_urls for each in reported] == [("http://elsewhere",)]
 
 
-async def test_members_survive_a_restart_of_everybody(tmp_path: Path) -> None:
+async def test_members_survive_a_restart_of_every_member(tmp_path: Path) -> None:
     async with changing_group(tmp_path, **SMALL_LOG) as (group, _):
         await group.join(4)
         await group.equal()

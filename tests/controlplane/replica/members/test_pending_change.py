@@ -123,7 +123,7 @@ async def test_time_that_is_up_leaves_it_unknown_once_it_was_handed_over(
         await late.future
 
 
-async def test_who_asked_to_be_removed_is_answered_when_told_that_it_was(
+async def test_a_request_to_remove_itself_succeeds_when_peers_report_the_removal(
     changes: PendingChange, change: Change
 ) -> None:
     changes.submitted(change, term=3, request=7)
@@ -140,7 +140,7 @@ async def test_a_stopping_replica_says_so(changes: PendingChange, change: Change
         await change.future
 
 
-async def test_nobody_may_be_waiting_any_more(changes: PendingChange, change: Change) -> None:
+async def test_the_caller_may_have_stopped_waiting(changes: PendingChange, change: Change) -> None:
     change.future.cancel()
     changes.submitted(change, term=3, request=7)
     changes.applied(PROPOSED)

@@ -15,7 +15,7 @@ def roster(member_id: int = 1, begins: Membership = THREE) -> Roster:
     return made
 
 
-def test_whoever_is_added_is_reached_before_it_is_committed() -> None:
+def test_a_member_that_is_added_is_reached_before_it_is_committed() -> None:
     mine = roster()
 
     assert list(mine.reached(configuration_of(FOUR))) == [1, 2, 3, 4]
@@ -23,7 +23,7 @@ def test_whoever_is_added_is_reached_before_it_is_committed() -> None:
     assert mine.newest(configuration_of(FOUR)) == FOUR
 
 
-def test_whoever_is_removed_is_reached_until_it_is_committed() -> None:
+def test_a_member_that_is_removed_is_reached_until_it_is_committed() -> None:
     mine = roster()
     smaller = configuration_of(THREE.with_removed(3))
 
@@ -58,7 +58,7 @@ def test_old_voters_of_a_joint_configuration_are_reached() -> None:
     assert set(mine.reached(later)) == {1, 2, 4}
 
 
-def test_one_that_joins_reaches_those_it_was_told_of_until_it_is_in_the_list() -> None:
+def test_one_that_joins_reaches_its_configured_peers_until_it_is_in_the_list() -> None:
     mine = Roster(4, {**FIRST, 4: Member("m4", ("http://4",))})
     mine.begin(Configuration())
 
@@ -83,29 +83,29 @@ def test_a_removed_one_reaches_those_who_are_left() -> None:
 
 def test_a_log_that_is_applied_again_is_no_news() -> None:
     mine = roster(begins=FOUR)
-    told: list[Membership] = []
-    mine.subscribe(told.append)
+    reported: list[Membership] = []
+    mine.subscribe(reported.append)
     mine.applied(configuration_of(THREE))
     mine.applied(configuration_of(FOUR))
     assert mine.membership == FOUR
-    assert told == []
+    assert reported == []
     mine.applied(configuration_of(FOUR.with_removed(3)))
 
-    assert [list(each.members) for each in told] == [[1, 2, 4]]
+    assert [list(each.members) for each in reported] == [[1, 2, 4]]
 
 
 def test_subscribers_may_leave() -> None:
     mine = roster()
-    told: list[Membership] = []
-    leave = mine.subscribe(told.append)
+    reported: list[Membership] = []
+    leave = mine.subscribe(reported.append)
     leave()
     leave()
     mine.applied(configuration_of(FOUR))
 
-    assert told == []
+    assert reported == []
 
 
-def test_a_learner_is_one_from_what_it_was_told_on() -> None:
+def test_a_learner_is_one_from_its_initial_membership_on() -> None:
     mine = Roster(4, {**FIRST, 4: Member("", ("http://4",), learner=True)})
     mine.begin(Configuration())
     assert mine.learner

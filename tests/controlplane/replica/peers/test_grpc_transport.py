@@ -150,7 +150,7 @@ async def test_a_caller_that_looks_for_another_member_is_refused(
 async def test_a_server_of_another_name_is_not_talked_to(
     peers: Peers, one: GrpcTransport, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Whoever listens at a peer's address must have the peer's certificate."""
+    """A server that listens at a peer's address must have the peer's certificate."""
     impostor = peers.make(2, peers.issue("somebody"))
     await refusal(one, impostor, caplog, "no way to replica-2")
 
@@ -160,6 +160,6 @@ async def test_an_address_in_use_is_named(peers: Peers, one: GrpcTransport) -> N
         host, port = peers.members[1].addresses[0].split(":")
         taken.bind((host, int(port)))
         taken.listen()
-        told = f"cannot listen for its peers on {host}:{port}: .*Address already in use"
-        with pytest.raises(TransportError, match=told):
+        reported = f"cannot listen for its peers on {host}:{port}: .*Address already in use"
+        with pytest.raises(TransportError, match=reported):
             await one.start(Recorder())

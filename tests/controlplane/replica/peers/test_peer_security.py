@@ -63,7 +63,7 @@ def test_by_name_a_newer_list_is_no_passport() -> None:
         call(caller_check(3, BY_NAME, version=4), caller_check(1, BY_NAME), "three")
 
 
-def test_who_was_removed_is_told_so_whatever_it_knows() -> None:
+def test_who_was_removed_is_notified_whatever_it_knows() -> None:
     for version in (0, 99):
         with pytest.raises(CallerRemoved, match="member 9 was removed"):
             call(caller_check(9, None, version=version), caller_check(1, None))

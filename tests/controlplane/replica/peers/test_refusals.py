@@ -3,7 +3,7 @@
 from podling.controlplane.replica.peers.refusals import INTERVAL, MAX_CALLERS, Refusals
 
 
-def test_the_first_is_told_at_once_and_more_of_them_once_in_an_interval() -> None:
+def test_the_first_is_logged_at_once_and_more_of_them_once_in_an_interval() -> None:
     refusals = Refusals()
     first = refusals.line("ipv4:10.0.0.1:5000", "another cluster", 0.0)
     assert first == "call from ipv4:10.0.0.1:5000 refused: another cluster"
@@ -16,7 +16,7 @@ def test_the_first_is_told_at_once_and_more_of_them_once_in_an_interval() -> Non
     assert refusals.line("ipv4:10.0.0.1:6000", "another cluster", INTERVAL + 1) is None
 
 
-def test_other_callers_and_other_reasons_are_told_of_their_own() -> None:
+def test_other_callers_and_other_reasons_are_logged_separately() -> None:
     refusals = Refusals()
     assert refusals.line("ipv4:10.0.0.1:5000", "another cluster", 0.0)
     assert refusals.line("ipv4:10.0.0.2:5000", "another cluster", 0.0)
@@ -27,5 +27,5 @@ def test_strangers_are_remembered_up_to_a_bound() -> None:
     refusals = Refusals()
     for number in range(MAX_CALLERS + 1):
         assert refusals.line("ipv4:10.0.0.1:5000", f"member {number}", 0.0)
-    assert refusals.line("ipv4:10.0.0.1:5000", "member 0", 0.0), "forgotten, so told again"
+    assert refusals.line("ipv4:10.0.0.1:5000", "member 0", 0.0), "forgotten, so logged again"
     assert refusals.line("ipv4:10.0.0.1:5000", f"member {MAX_CALLERS}", 0.0) is None

@@ -19,7 +19,7 @@ def growth() -> LogGrowth:
 
 
 def entry(size: int, index: int = 1) -> Entry:
-    """Counted as so many bytes."""
+    """Counted as this many bytes."""
     return Entry(index, 1, EntryKind.COMMAND, bytes(size - ENTRY_OVERHEAD))
 
 
@@ -64,7 +64,7 @@ def test_what_comes_while_a_snapshot_is_made_counts_for_the_next(growth: LogGrow
     assert until_due(growth, 300) == 70
 
 
-def test_a_snapshot_of_a_leader_begins_the_count_anew(growth: LogGrowth) -> None:
+def test_a_snapshot_of_a_leader_begins_the_count_from_scratch(growth: LogGrowth) -> None:
     until_due(growth, 300)
     growth.restored(5000)
 

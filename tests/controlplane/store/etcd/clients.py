@@ -56,7 +56,7 @@ class Watch:
         request = rpc_pb2.WatchCancelRequest(watch_id=watch_id)
         await self.call.write(rpc_pb2.WatchRequest(cancel_request=request))
 
-    async def ask_for_progress(self) -> None:
+    async def request_progress(self) -> None:
         request = rpc_pb2.WatchProgressRequest()
         await self.call.write(rpc_pb2.WatchRequest(progress_request=request))
 
@@ -65,7 +65,7 @@ class Watch:
         return response
 
     async def events(self, count: int) -> list[Any]:
-        """So many events, in as many responses as they come in."""
+        """This many events, in as many responses as they come in."""
         events: list[Any] = []
         while len(events) < count:
             events += (await self.next()).events
@@ -108,7 +108,7 @@ async def real_etcd(folder: Path, *flags: str) -> AsyncIterator[grpc.aio.Channel
             stdout=log, stderr=log,
         )  # fmt: skip
     try:
-        # The library waits a second between attempts to connect unless told otherwise.
+        # The library waits a second between attempts to connect by default.
         address = client.removeprefix("http://")
         options = [*OPTIONS, ("grpc.initial_reconnect_backoff_ms", 50)]
         async with grpc.aio.insecure_channel(address, options=options) as channel:

@@ -17,7 +17,7 @@ ETCDCTL = shutil.which("etcdctl")
 ENVIRONMENT = {**os.environ, "ETCDCTL_API": "3"}
 
 PATIENT = ("--command-timeout=30s", "--dial-timeout=30s", "--keepalive-timeout=60s")
-"""It gives up soon where the machine is busy, unless told otherwise."""
+"""It gives up soon where the machine is busy, by default."""
 
 needs_etcdctl = pytest.mark.skipif(
     ETCDCTL is None, reason="no etcdctl in PATH (apt install etcd-client)"
@@ -70,7 +70,7 @@ class Running:
         async with asyncio.timeout(PATIENCE):
             return (await self._process.stdout.readline()).decode().rstrip("\n")
 
-    async def tell(self, text: str) -> None:
+    async def send(self, text: str) -> None:
         assert self._process.stdin is not None
         self._process.stdin.write(text.encode())
         await self._process.stdin.drain()

@@ -55,10 +55,10 @@ def watches(client: etcd3.Etcd3Client) -> None:
     seen = [next(events) for _ in range(3)]
     assert [type(event).__name__ for event in seen] == ["PutEvent", "PutEvent", "DeleteEvent"]
     cancel()
-    told = threading.Event()
-    client.add_watch_callback("w/b", lambda response: told.set())
+    reported = threading.Event()
+    client.add_watch_callback("w/b", lambda response: reported.set())
     client.put("w/b", "1")
-    assert told.wait(30)
+    assert reported.wait(30)
     first = seen[0].mod_revision
     again, cancel = client.watch("w/a", start_revision=first)
     assert next(again).value == b"1"

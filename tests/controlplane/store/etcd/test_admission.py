@@ -20,7 +20,7 @@ LEADER_WANTED = Caller(requires_leader=True)
 
 
 class Slow:
-    """A service whose methods end when they are told."""
+    """A service whose methods end when the test releases them."""
 
     def __init__(self) -> None:
         self.end = asyncio.Event()
@@ -61,14 +61,16 @@ async def test_streams_are_bounded_and_make_room_when_they_end(member: Store) ->
         assert await anext(second) == "begun"
 
 
-async def test_who_requires_a_leader_is_told_at_once_that_there_is_none(members: Members) -> None:
+async def test_who_requires_a_leader_is_notified_at_once_that_there_is_none(
+    members: Members,
+) -> None:
     first, *others = await members.start(3, election_timeout=QUICK)
     client = DirectClient(first.store)
     read = rpc_pb2.RangeRequest(key=b"a", serializable=True)
     await client.call("KV/Range", read, LEADER_WANTED)
     for each in others:
         await members.stop(each)
-    await until(lambda: not first.store.members.leader, "it knows that nobody leads")
+    await until(lambda: not first.store.members.leader, "it knows that no member leads")
     with pytest.raises(errors.NoLeader, match="etcdserver: no leader"):
         await client.call("KV/Range", read, LEADER_WANTED)
     with pytest.raises(errors.NoLeader):

@@ -118,7 +118,7 @@ async def test_alarms_are_each_members_own_and_stay_until_taken_back(client: Cli
     assert await ask(*requests(client)["put"]) == "OK"
 
 
-async def test_the_status_of_a_member_tells_of_alarms(client: Client) -> None:
+async def test_the_status_of_a_member_lists_alarms(client: Client) -> None:
     await alarm(client, RAISE, 5, NOSPACE)
     status = await client.maintenance.Status(rpc_pb2.StatusRequest())
     assert list(status.errors) == ["memberID:5 alarm:NOSPACE "]

@@ -176,8 +176,8 @@ async def test_only_a_root_with_its_role_enables(either: Client) -> None:
     assert await users.login("root", "secret") == not_enabled
     assert await users.change("", "UserGrantRole", user="root", role="root") == "OK"
     assert await users.change("", "AuthEnable") == "OK"
-    nobody = "INVALID_ARGUMENT: etcdserver: user name is empty"
-    assert await users.change("", "AuthDisable") == nobody
+    no_one = "INVALID_ARGUMENT: etcdserver: user name is empty"
+    assert await users.change("", "AuthDisable") == no_one
     assert await users.login("root", "secret") == "OK"
     assert await users.change("root", "AuthEnable") == "OK"
     assert await users.change("root", "AuthDisable") == "OK"
@@ -213,10 +213,10 @@ DENIED = "PERMISSION_DENIED: etcdserver: permission denied"
 
 
 async def test_keys_are_read_and_written_by_permission(guarded: Users) -> None:
-    nobody = "INVALID_ARGUMENT: etcdserver: user name is empty"
-    assert await guarded.get("", b"a") == nobody
-    assert await guarded.put("", b"a") == nobody
-    assert await guarded.delete("", b"a") == nobody
+    no_one = "INVALID_ARGUMENT: etcdserver: user name is empty"
+    assert await guarded.get("", b"a") == no_one
+    assert await guarded.put("", b"a") == no_one
+    assert await guarded.delete("", b"a") == no_one
     assert await guarded.get("anna", b"a") == "OK"
     assert await guarded.get("anna", b"a", b"e") == "OK count: 1"
     assert await guarded.get("anna", b"k") == "OK"

@@ -1,4 +1,4 @@
-"""A member that has just started tells clients nothing of the past: it serves them afterwards."""
+"""A member that has just started serves no stale data: it catches up first."""
 
 import asyncio
 

@@ -73,7 +73,7 @@ async def test_a_mutex_is_held_by_one_at_a_time(run: Run) -> None:
     assert await run("get", "mutex", "--prefix") == ""
 
 
-async def test_a_watch_is_told_what_happens(members: Members, run: Run) -> None:
+async def test_a_watch_is_sent_what_happens(members: Members, run: Run) -> None:
     async with running(members.endpoints, "watch", "a", "--prev-kv") as watch:
         await members.watched(1)
         for value in "123":
@@ -85,7 +85,7 @@ async def test_a_watch_is_told_what_happens(members: Members, run: Run) -> None:
 
 async def test_watches_are_begun_one_after_the_other(members: Members, run: Run) -> None:
     async with running(members.endpoints, "watch", "--interactive") as watch:
-        await watch.tell("watch a\nwatch b c\n")
+        await watch.send("watch a\nwatch b c\n")
         await members.watched(2)
         await run("put", "a", "1", "")
         await watch.says("PUT", "a", "1")

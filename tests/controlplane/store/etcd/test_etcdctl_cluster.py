@@ -27,7 +27,7 @@ async def run(members: Members, request: pytest.FixtureRequest) -> AsyncIterator
     yield run
 
 
-async def test_every_member_tells_its_status(members: Members, run: Run) -> None:
+async def test_every_member_reports_its_status(members: Members, run: Run) -> None:
     await run("put", "a", "1")
     found = orjson.loads(await run("endpoint", "status", "-w", "json"))
     statuses = [each["Status"] for each in found]

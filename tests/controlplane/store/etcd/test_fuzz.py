@@ -31,7 +31,7 @@ STILL = StoreConfig(
     min_lease_ttl=3600, housekeeping_interval=0.02, bcrypt_cost=4, request_timeout=2.0
 )
 
-#: These may wait for somebody else without end; long enough for them to have begun.
+#: These may wait for another client without end; long enough for them to have begun.
 A_MOMENT = 0.02
 
 fuzz = settings(
@@ -207,7 +207,7 @@ def _length(data: bytes) -> bytes:
     return out + bytes([number])
 
 
-async def test_what_is_no_http_2_hurts_nobody(server: StoreServer, members: Members) -> None:
+async def test_what_is_no_http_2_hurts_no_client(server: StoreServer, members: Members) -> None:
     host, _, port = members.endpoint(server).rpartition(":")
     rng = random.Random(1)
     preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"

@@ -1,4 +1,4 @@
-"""The gRPC face, through a real socket: codes, texts, streams, keep-alive and health."""
+"""The gRPC frontend, through a real socket: codes, texts, streams, keep-alive and health."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -118,7 +118,7 @@ async def test_what_is_not_served_is_unimplemented(client: Client) -> None:
     assert (await refusal(unknown(b"")))[0] == "UNIMPLEMENTED"
 
 
-async def test_a_watch_stream_creates_tells_reports_and_cancels(client: Client) -> None:
+async def test_a_watch_stream_creates_delivers_reports_and_cancels(client: Client) -> None:
     call = client.watch.Watch()
     create = rpc_pb2.WatchCreateRequest(key=b"a", prev_kv=True)
     await call.write(rpc_pb2.WatchRequest(create_request=create))
@@ -134,14 +134,14 @@ async def test_a_watch_stream_creates_tells_reports_and_cancels(client: Client) 
     assert [event.prev_kv.value for event in events] == [b"", b"1", b"2"]
     progress = rpc_pb2.WatchProgressRequest()
     await call.write(rpc_pb2.WatchRequest(progress_request=progress))
-    told = await read(call)
-    assert (told.watch_id, told.header.revision, list(told.events)) == (-1, 4, [])
+    reported = await read(call)
+    assert (reported.watch_id, reported.header.revision, list(reported.events)) == (-1, 4, [])
     cancel = rpc_pb2.WatchCancelRequest(watch_id=0)
     await call.write(rpc_pb2.WatchRequest(cancel_request=cancel))
     assert (await read(call)).canceled
 
 
-async def test_a_client_that_asks_nothing_more_is_told_what_it_asked_for(client: Client) -> None:
+async def test_a_client_that_half_closes_still_gets_its_events(client: Client) -> None:
     call = client.watch.Watch()
     create = rpc_pb2.WatchCreateRequest(key=b"a")
     await call.write(rpc_pb2.WatchRequest(create_request=create))
@@ -161,7 +161,7 @@ async def test_leaving_a_watch_open_leaves_no_watcher_behind(
     await read(call)
     assert server.store.status().watchers == 1
     call.cancel()
-    await until(lambda: not server.store.status().watchers, "nobody watches any more")
+    await until(lambda: not server.store.status().watchers, "no client watches any more")
 
 
 async def test_a_watch_that_requires_a_leader_ends_without_one(members: Members) -> None:
@@ -241,7 +241,7 @@ async def test_frequent_pings_are_no_reason_to_hang_up(members: Members) -> None
     await writer.wait_closed()
 
 
-async def test_stopping_tells_those_who_watch_at_once(members: Members) -> None:
+async def test_stopping_notifies_watchers_at_once(members: Members) -> None:
     """Not only when the time for calls to end is over, with words of the library."""
     (server,) = await members.start(1, listen=True)
     async with grpc.aio.insecure_channel(members.endpoint(server)) as channel:

@@ -91,7 +91,7 @@ async def test_without_a_leader_it_lives_and_is_not_ready(members: Members) -> N
     async with probing(first.store) as probe:
         for each in others:
             await members.stop(each)
-        await until(lambda: not first.store.members.leader, "it knows that nobody leads")
+        await until(lambda: not first.store.members.leader, "it knows that no member leads")
         status, text = await probe.get("/readyz")
         assert status == 503
         assert "[-]linearizable_read failed: etcdserver: no leader\n" in text

@@ -29,7 +29,7 @@ def kv(key: bytes, value: bytes, created: int, modified: int, version: int, leas
 
 
 def if_at(key: bytes, revision: int) -> rpc_pb2.Compare:
-    """What every write of an object depends on: nobody changed it since."""
+    """What every write of an object depends on: no client changed it since."""
     return rpc_pb2.Compare(
         key=key, target=rpc_pb2.Compare.MOD, result=rpc_pb2.Compare.EQUAL, mod_revision=revision
     )
@@ -155,7 +155,7 @@ async def test_the_version_is_one(either: Client) -> None:
     assert re.fullmatch(r"3\.\d+\.\d+", status.version)
 
 
-async def test_a_watch_tells_what_was_there_before(either: Client) -> None:
+async def test_a_watch_sends_what_was_there_before(either: Client) -> None:
     await create(either, ONE, b"v1")
     watch = await either.watching(
         ("hasleader", "true"),
@@ -192,7 +192,7 @@ async def create_with_a_short_lease(client: Client) -> tuple[int, int]:
     raise AssertionError("no lease lasts until two keys have it")
 
 
-async def test_events_go_with_their_lease_and_are_told(either: Client) -> None:
+async def test_events_go_with_their_lease_and_are_reported(either: Client) -> None:
     lease, last = await create_with_a_short_lease(either)
     assert lease > 0
     watch = await either.watching(
@@ -209,7 +209,7 @@ async def test_events_go_with_their_lease_and_are_told(either: Client) -> None:
     watch.call.cancel()
 
 
-async def test_compaction_by_whoever_wins(either: Client) -> None:
+async def test_compaction_by_the_server_that_wins(either: Client) -> None:
     for value in (b"1", b"2", b"3"):
         await either.kv.Put(rpc_pb2.PutRequest(key=ONE, value=value))
     watch = await either.watching(key=b"compact_rev_key", start_revision=5)
@@ -268,7 +268,7 @@ async def test_what_clients_match_on(either: Client) -> None:
     assert (await ranged(either, key=b"\0", range_end=b"\0")).header.revision == 1
 
 
-async def test_progress_is_told_on_request(members: Any) -> None:
+async def test_progress_is_reported_on_request(members: Any) -> None:
     """Ours only: etcd has it from 3.4.31 and 3.5.13 on without faults."""
     (server,) = await members.start(1, listen=True)
     async with grpc.aio.insecure_channel(members.endpoint(server)) as channel:
@@ -277,6 +277,6 @@ async def test_progress_is_told_on_request(members: Any) -> None:
         watch = await client.watching(key=PODS, range_end=PODS_END, start_revision=3)
         await watch.next()
         await create(client, b"/registry/other")
-        await watch.ask_for_progress()
-        told = anonymous(await watch.next())
-        assert told == rpc_pb2.WatchResponse(header=header(3), watch_id=-1)
+        await watch.request_progress()
+        reported = anonymous(await watch.next())
+        assert reported == rpc_pb2.WatchResponse(header=header(3), watch_id=-1)

@@ -84,9 +84,14 @@ async def test_an_election(either: Client) -> None:
     assert (await read(observed)).kv.value == b"one"
     proclaim = election_pb2.ProclaimRequest(leader=leader, value=b"two")
     assert (await election.Proclaim(proclaim)).header.revision == 3
-    told = (await read(observed)).kv
-    assert (told.key, told.value, told.version, told.lease) == (b"chair/11", b"two", 2, lease)
-    assert (await election.Leader(look)).kv == told
+    reported = (await read(observed)).kv
+    assert (reported.key, reported.value, reported.version, reported.lease) == (
+        b"chair/11",
+        b"two",
+        2,
+        lease,
+    )
+    assert (await election.Leader(look)).kv == reported
     resign = election_pb2.ResignRequest(leader=leader)
     assert (await election.Resign(resign)).header.revision == 4
     assert await refusal(election.Proclaim(proclaim)) == ("UNKNOWN", "election: not leader")

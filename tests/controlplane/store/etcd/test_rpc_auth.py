@@ -176,7 +176,7 @@ async def test_a_permission_that_means_nothing_is_refused(
         await client.call("Auth/RoleGrantPermission", request_, ROOT)
 
 
-async def test_the_status_tells_whether_it_is_on(client: DirectClient, store: Store) -> None:
+async def test_the_status_reports_whether_it_is_on(client: DirectClient, store: Store) -> None:
     status = await client.call("Auth/AuthStatus", auth_pb2.AuthStatusRequest(), ROOT)
     assert (status.enabled, status.authRevision) == (True, store._machine.auth.revision)
     found = await client.call("Auth/RoleGet", auth_pb2.AuthRoleGetRequest(role="r"), ANNA)

@@ -39,7 +39,7 @@ def caught_up(leader: Store, member_id: int) -> bool:
 async def test_members_are_listed_as_they_are(client: DirectClient, member: Store) -> None:
     publication = Publication(member.members, "replica-1", ["http://a:1"], fatal=pytest.fail)
     await publication.start()
-    await until(lambda: member.members.now.members[1].client_urls, "the member told of itself")
+    await until(lambda: member.members.now.members[1].client_urls, "the member is published")
     await publication.stop()
     (listed,) = (await call(client, "List", linearizable=True)).members
     peer_urls = member.members.now.members[1].peer_urls
@@ -58,7 +58,7 @@ async def test_a_member_says_that_the_others_look_for_it_elsewhere(
     (listed,) = member.members.now.members[1].peer_urls
     where_it_is = Publication(member.members, "replica-1", ["http://a:1"], pytest.fail, [listed])
     await where_it_is.start()
-    await until(lambda: member.members.now.members[1].client_urls, "the member told of itself")
+    await until(lambda: member.members.now.members[1].client_urls, "the member is published")
     await where_it_is.stop()
     assert not said()
 

@@ -73,11 +73,11 @@ async def test_observers_see_every_leader_and_every_value(
 ) -> None:
     observed = client.stream("v3electionpb.Election/Observe", LOOK)
     async with aclosing(observed), asyncio.timeout(PATIENCE), asyncio.TaskGroup() as tasks:
-        # Nobody leads yet.
-        told = tasks.create_task(anext(observed))
+        # There is no leader yet.
+        reported = tasks.create_task(anext(observed))
         await until(lambda: member.status().watchers == 1, "the observer waits")
         first = await campaign(client, b"one")
-        assert (await told).kv.value == b"one"
+        assert (await reported).kv.value == b"one"
         follower = tasks.create_task(campaign(client, b"two"))
         await call(client, "Proclaim", election_pb2.ProclaimRequest(leader=first, value=b"one!"))
         assert (await anext(observed)).kv.value == b"one!"

@@ -38,7 +38,7 @@ async def in_line(client: DirectClient) -> int:
 
 
 async def waiting(store: Store, count: int) -> None:
-    """Until so many callers wait, each watching the one before it."""
+    """Until this many callers wait, each watching the one before it."""
     await until(lambda: store.status().watchers == count, f"{count} callers wait")
 
 
@@ -88,7 +88,7 @@ async def test_the_end_of_its_lease_opens_a_lock(client: DirectClient, member: S
         assert await waiter == b"door/%x" % other
 
 
-async def test_who_loses_the_lease_while_waiting_is_told(
+async def test_who_loses_the_lease_while_waiting_is_notified(
     client: DirectClient, member: Store
 ) -> None:
     holder, other = await lease(client), await lease(client)

@@ -81,7 +81,7 @@ async def test_dropping_a_snapshot_lets_history_go(client: DirectClient, member:
     assert member.status().size < before / 10
 
 
-async def test_a_snapshot_that_nobody_reads_is_given_up(member: Store) -> None:
+async def test_a_snapshot_that_no_client_reads_is_given_up(member: Store) -> None:
     await put(member, *[b"x" * 1000] * 600)
     writer = ResponseWriter(1, 1, lambda: 1)
     service = MaintenanceService(member, writer, snapshot_patience=0.01)

@@ -1,4 +1,4 @@
-"""The API server's etcd client, against our gRPC face, passes the suite of all stores."""
+"""The API server's etcd client, against our gRPC frontend, passes the suite of all stores."""
 
 from collections.abc import AsyncIterator
 

@@ -77,7 +77,9 @@ async def test_one_that_a_dead_process_has_left_is_removed(
         await put(address)
 
 
-async def test_one_where_somebody_listens_is_refused(members: Members, tmp_path: Path) -> None:
+async def test_one_where_another_process_listens_is_refused(
+    members: Members, tmp_path: Path
+) -> None:
     async with listening(members, tmp_path / "s") as address:
         with pytest.raises(OSError, match=r"cannot listen for clients on .*another process"):
             async with listening(members, tmp_path / "s"):

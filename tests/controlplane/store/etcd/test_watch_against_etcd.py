@@ -82,7 +82,9 @@ async def test_cancelling_is_answered_once(either: Client) -> None:
     ("start", "expected"),
     [(0, [6]), (1, [2, 3, 4, 5, 6]), (4, [4, 5, 6]), (6, [6]), (7, [7])],
 )
-async def test_it_begins_where_it_is_told(either: Client, start: int, expected: list[int]) -> None:
+async def test_it_begins_at_the_requested_revision(
+    either: Client, start: int, expected: list[int]
+) -> None:
     for _ in range(4):
         await put(either, b"a")
     stream = await either.watching(key=b"a", start_revision=start)
@@ -113,12 +115,12 @@ async def test_each_event_belongs_to_the_watches_that_want_it(either: Client) ->
     await put(either, b"a", b"c")
     await put(either, b"b")
     await delete(either, b"a")
-    told: dict[int, list[Any]] = {number: [] for number in range(len(wanted))}
-    while sum(map(len, told.values())) < 14:
+    reported: dict[int, list[Any]] = {number: [] for number in range(len(wanted))}
+    while sum(map(len, reported.values())) < 14:
         response = await stream.next()
-        told[response.watch_id] += seen(list(response.events))
+        reported[response.watch_id] += seen(list(response.events))
     a, c, b, gone = ("put", b"a", 2), ("put", b"c", 2), ("put", b"b", 3), ("delete", b"a", 4)
-    assert told == {
+    assert reported == {
         0: [a, gone], 1: [a, b, gone], 2: [c, b], 3: [gone], 4: [a, b], 5: [a, c, b, gone], 6: [],
     }  # fmt: skip
     stream.call.cancel()
@@ -178,7 +180,7 @@ async def test_compaction_ends_a_watch_of_what_it_forgot_only(either: Client) ->
     live.call.cancel()
 
 
-async def test_a_client_that_asks_nothing_more_is_still_told(either: Client) -> None:
+async def test_a_client_that_half_closes_still_gets_its_events(either: Client) -> None:
     stream = await either.watching(key=b"a")
     await stream.call.done_writing()
     await stream.next()

@@ -1,4 +1,4 @@
-"""Bytes that nobody wrote, to the decoders of commands and snapshots: a clear error or a value."""
+"""Random bytes, to the decoders of commands and snapshots: a clear error or a value."""
 
 import zlib
 

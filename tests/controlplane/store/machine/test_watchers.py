@@ -35,7 +35,7 @@ def take_all(watchers: Watchers, watcher: Watcher) -> list[Batch]:
 
 @settings(max_examples=200, deadline=None)
 @given(st.lists(STEPS, max_size=40), st.integers(0, 12))
-def test_every_watcher_is_told_everything_once_in_order(
+def test_every_watcher_is_sent_everything_once_in_order(
     steps: list[tuple[str, object]], start: int
 ) -> None:
     store = Mvcc()
@@ -48,13 +48,13 @@ def test_every_watcher_is_told_everything_once_in_order(
         watchers.add(key, end, start_revision=start, filters=frozenset(), on_ready=lambda: None)
         for key, end in watched
     ]
-    told: list[list[Batch]] = [[] for _ in watched]
+    reported: list[list[Batch]] = [[] for _ in watched]
     for kind, argument in steps:
         if kind == "write" and isinstance(argument, list):
             write(store, watchers, argument)
         elif isinstance(argument, int) and (batch := watchers.take(all_watchers[argument])):
-            told[argument].append(batch)
-    for (key, end), watcher, batches in zip(watched, all_watchers, told, strict=True):
+            reported[argument].append(batch)
+    for (key, end), watcher, batches in zip(watched, all_watchers, reported, strict=True):
         batches += take_all(watchers, watcher)
         events = [event for batch in batches for event in batch.events]
         assert events == expected(store, key, end, first)
@@ -73,7 +73,7 @@ def expected(store: Mvcc, key: bytes, end: bytes, first: int) -> list[Event]:
     ]
 
 
-def test_a_reader_is_told_once_that_there_is_something() -> None:
+def test_a_reader_is_notified_once_that_there_is_something() -> None:
     store = Mvcc()
     watchers = Watchers(lambda: store, max_pending_bytes=1000)
     calls: list[int] = []
@@ -90,7 +90,7 @@ def test_a_reader_is_told_once_that_there_is_something() -> None:
     assert len(calls) == 2
 
 
-def test_a_removed_watcher_is_told_nothing_more() -> None:
+def test_a_removed_watcher_is_sent_nothing_more() -> None:
     store = Mvcc()
     watchers = Watchers(lambda: store, max_pending_bytes=1000)
     watcher = watchers.add(b"a", b"", start_revision=0, filters=frozenset(), on_ready=lambda: None)

@@ -58,7 +58,7 @@ def test_the_member_is_alone_and_keeps_everything(tmp_path: Path) -> None:
     assert known.version > MEMBERS.version
 
 
-def test_a_plan_tells_what_would_be_done_and_does_nothing(tmp_path: Path) -> None:
+def test_a_plan_reports_what_would_be_done_and_does_nothing(tmp_path: Path) -> None:
     path = written(tmp_path / "m1")
     files = {file: file.read_bytes() for file in path.rglob("*") if file.is_file()}
     plan = force_new_cluster.plan(DISK, path)

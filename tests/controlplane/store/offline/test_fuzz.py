@@ -1,4 +1,4 @@
-"""`inspect` reads any bytes to their end, and what it cannot read it tells."""
+"""`inspect` reads any bytes to their end, and what it cannot read it reports."""
 
 import random
 from pathlib import Path
@@ -52,19 +52,19 @@ def inspected(changed: dict[Path, bytes]) -> str:
     return "\n".join(inspection_text.lines(found, (0, 100)))
 
 
-def test_what_is_whole_is_told_without_a_problem() -> None:
+def test_what_is_whole_is_reported_without_a_problem() -> None:
     assert inspected({}).endswith("problems: none")
 
 
 @quick
 @given(st.sampled_from(sorted(FILES)), st.binary(max_size=200))
-def test_a_file_of_any_bytes_is_told(path: Path, data: bytes) -> None:
+def test_a_file_of_any_bytes_is_reported(path: Path, data: bytes) -> None:
     inspected({path: data})
 
 
 @quick
 @given(st.sampled_from(sorted(FILES)), st.data())
-def test_a_changed_file_is_told(path: Path, data: st.DataObject) -> None:
+def test_a_changed_file_is_reported(path: Path, data: st.DataObject) -> None:
     whole = FILES[path]
     at = data.draw(st.integers(0, len(whole)))
     put_in = data.draw(st.binary(max_size=20))
@@ -73,7 +73,7 @@ def test_a_changed_file_is_told(path: Path, data: st.DataObject) -> None:
 
 @quick
 @given(st.lists(st.tuples(st.sampled_from(RecordKind), st.binary(max_size=60)), max_size=5))
-def test_whole_records_without_sense_are_told(several: list[tuple[RecordKind, bytes]]) -> None:
+def test_whole_records_without_sense_are_reported(several: list[tuple[RecordKind, bytes]]) -> None:
     data, checksum = b"", 0
     for kind, payload in several:
         record, checksum = records.encode(kind, payload, checksum)

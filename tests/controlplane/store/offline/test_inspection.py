@@ -1,4 +1,4 @@
-"""What `inspect` tells of directories that are whole, damaged, or in use."""
+"""What `inspect` reports of directories that are whole, damaged, or in use."""
 
 import hashlib
 import itertools
@@ -57,20 +57,20 @@ def flip(path: Path, offset: int) -> None:
     path.write_bytes(data)
 
 
-def test_everything_of_a_whole_directory_is_told(directory: Path) -> None:
+def test_everything_of_a_whole_directory_is_reported(directory: Path) -> None:
     found = inspect(OsDisk(), directory)
-    told = text(found)
+    reported = text(found)
 
     assert found.starts
     assert found.identity == ME
-    assert "member a of cluster c1, format 2" in told
-    assert "term 1, vote for a, 8 entries committed" in told
-    assert "voters a (m1, http://127.0.0.1:2390), b (m2, http://127.0.0.1:2391)" in told
-    assert f"log: {len(segments(directory))} segments, entries 1 to 9" in told
+    assert "member a of cluster c1, format 2" in reported
+    assert "term 1, vote for a, 8 entries committed" in reported
+    assert "voters a (m1, http://127.0.0.1:2390), b (m2, http://127.0.0.1:2391)" in reported
+    assert f"log: {len(segments(directory))} segments, entries 1 to 9" in reported
     assert [report.state and report.state.keys for report in found.snapshots] == [4, None]
-    assert "entry 5 of term 1  whole: revision 5, 4 keys, 0 leases\n    voters a (m1" in told
-    assert "whole: the members that the cluster began with" in told
-    assert told.endswith("problems: none")
+    assert "entry 5 of term 1  whole: revision 5, 4 keys, 0 leases\n    voters a (m1" in reported
+    assert "whole: the members that the cluster began with" in reported
+    assert reported.endswith("problems: none")
 
 
 def test_the_segments_say_which_entries_they_have(directory: Path) -> None:
@@ -138,7 +138,7 @@ def log_gone(path: Path) -> None:
 
 
 def log_and_snapshots_gone(path: Path) -> None:
-    """What is left cannot be told from what a first start has just made."""
+    """What is left cannot be distinguished from what a first start has just made."""
     log_gone(path)
     for file in (path / "snapshots").iterdir():
         file.unlink()
@@ -186,21 +186,21 @@ HARMS: dict[Callable[[Path], None], tuple[bool, str]] = {
 
 
 @pytest.mark.parametrize("harm", HARMS, ids=lambda harm: harm.__name__)
-def test_what_is_wrong_is_told_and_nothing_is_changed(
+def test_what_is_wrong_is_reported_and_nothing_is_changed(
     directory: Path, harm: Callable[[Path], None]
 ) -> None:
     starts, what = HARMS[harm]
     harm(directory)
     before = tree(directory)
     found = inspect(OsDisk(), directory)
-    told = text(found, (0, 99))
+    reported = text(found, (0, 99))
     inspection_text.as_json(found, (0, 99))
 
     assert tree(directory) == before
-    assert what in told
-    assert "    to do: " in told
+    assert what in reported
+    assert "    to do: " in reported
     assert found.starts == starts
-    assert ("and no member would start" in told) == (not starts)
+    assert ("and no member would start" in reported) == (not starts)
 
 
 @pytest.mark.parametrize("harm", [h for h in HARMS if h is not identity_of_another])

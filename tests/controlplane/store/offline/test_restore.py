@@ -90,7 +90,9 @@ def test_files_are_for_their_owner_only(request_: RestoreRequest) -> None:
     assert sorted(path.name for path in request_.data_dir.parent.iterdir()) == ["m1", "saved"]
 
 
-def test_revisions_can_be_moved_on_so_that_clients_begin_anew(request_: RestoreRequest) -> None:
+def test_revisions_can_be_moved_on_so_that_clients_begin_from_scratch(
+    request_: RestoreRequest,
+) -> None:
     made = restore(DISK, replace(request_, bump_revision=1_000_000_000, mark_compacted=True))
     _, store = started(request_.data_dir, made)
 

@@ -45,14 +45,14 @@ def test_an_etcd_may_be_at_a_socket() -> None:
     assert near.etcd_tls is not None
 
 
-def test_a_server_on_all_addresses_is_told_which_one_others_use() -> None:
+def test_a_server_on_all_addresses_needs_an_advertise_address() -> None:
     open_to_all = checked(bind_address="0.0.0.0", advertise_address="10.0.0.1")
     assert open_to_all.advertise_address == "10.0.0.1"
 
 
 @pytest.mark.parametrize("flag", ["advertise_address", "bind_address"])
-def test_an_address_is_told_as_the_other_servers_write_it(flag: str) -> None:
-    """Otherwise it would be told twice, and each of them would set right what this one says."""
+def test_an_address_is_published_as_the_other_servers_write_it(flag: str) -> None:
+    """Otherwise it would be published twice, and each of them would correct what this one says."""
     assert checked(**{flag: "FD00:0::1"}).advertise_address == "fd00::1"
 
 
@@ -65,7 +65,7 @@ def test_an_address_is_told_as_the_other_servers_write_it(flag: str) -> None:
         ({"etcd_cafile": "ca"}, "are for https"),
         ({"bind_address": "here"}, "--bind-address: 'here' does not appear to be"),
         ({"bind_address": "0.0.0.0"}, "--advertise-address is required"),
-        ({"advertise_address": "::"}, "nobody can connect to ::"),
+        ({"advertise_address": "::"}, "clients cannot reach ::"),
         ({"secure_port": 70_000}, "--secure-port: 70000 is no port"),
         ({"secure_port": 0}, "--secure-port: 0 is no port"),
         ({"service_cluster_ip_range": "10.0.0.1/24"}, "--service-cluster-ip-range"),

@@ -1,4 +1,4 @@
-"""From flags about callers to what the API server is told, with the files that they name."""
+"""From flags about callers to the API server's configuration, with the files that they name."""
 
 from pathlib import Path
 from typing import Any

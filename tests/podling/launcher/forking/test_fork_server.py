@@ -220,20 +220,20 @@ def test_a_crash_is_written_to_the_log_of_that_process(
     wait_for(lambda: log.exists() and "on purpose" in log.read_text(), 30, lambda: "the log")
 
 
-def test_credentials_are_written_by_a_child_that_tells_what_it_did(
+def test_credentials_are_written_by_a_child_that_reports_what_it_did(
     layout: Layout, address: tuple[str, int]
 ) -> None:
-    (told,) = ForkClient(layout).ensure_credentials()
+    (reported,) = ForkClient(layout).ensure_credentials()
     owner = process_lock.holder(layout.lock("forkserver"))
     assert owner is not None
-    assert told.startswith("written by ")
-    assert told != f"written by {owner.pid}"
+    assert reported.startswith("written by ")
+    assert reported != f"written by {owner.pid}"
     layout.certificate("ca").touch()
     with pytest.raises(ForkServerError, match="the authority is damaged"):
         ForkClient(layout).ensure_credentials()
 
 
-def test_whoever_asks_for_a_listener_gets_the_same_one(
+def test_every_process_that_asks_for_a_listener_gets_the_same_one(
     layout: Layout, address: tuple[str, int]
 ) -> None:
     client = ForkClient(layout)

@@ -25,7 +25,7 @@ def lock(tmp_path: Path) -> Path:
     return tmp_path / "replica-1.lock"
 
 
-def test_nobody_holds_a_lock_that_was_never_taken(lock: Path) -> None:
+def test_no_process_holds_a_lock_that_was_never_taken(lock: Path) -> None:
     assert process_lock.holder(lock) is None
 
 
@@ -44,7 +44,7 @@ def test_a_killed_process_holds_nothing(lock: Path) -> None:
     os.close(process_lock.hold(lock))
 
 
-def test_those_who_look_keep_nobody_from_taking_it_and_never_see_who_had_it_before(
+def test_probing_the_lock_neither_blocks_it_nor_shows_a_former_holder(
     lock: Path,
 ) -> None:
     done = threading.Event()

@@ -33,7 +33,7 @@ async def test_two_proxies_accept_from_the_same_socket(
     await sources[0].release(frontend)
 
 
-async def test_an_address_that_cannot_be_bound_is_told_with_its_errno(
+async def test_an_address_that_cannot_be_bound_is_reported_with_its_errno(
     layout: Layout, address: tuple[str, int]
 ) -> None:
     source = SharedListeners(layout.root / layout.socket("forkserver"), lambda *_: None)

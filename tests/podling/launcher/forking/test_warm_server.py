@@ -22,9 +22,9 @@ import imported
 from podling.launcher.forking import warm_server
 
 def serve(root, descriptors):
-    told = {"parent": os.getppid(), "colour": os.environ.get("COLOUR"), "held": list(descriptors)}
-    root.joinpath("new").write_text(json.dumps(told))
-    root.joinpath("new").rename(root / "told")
+    report = {"parent": os.getppid(), "colour": os.environ.get("COLOUR"), "held": list(descriptors)}
+    root.joinpath("new").write_text(json.dumps(report))
+    root.joinpath("new").rename(root / "reported")
     os.read(descriptors.tether, 1)
     return 0
 
@@ -63,24 +63,30 @@ def test_it_forks_a_fork_server_with_the_callers_environment_and_descriptors(
     lock_file = tmp_path / "forkserver.lock"
     lock, (read, write) = process_lock.take(lock_file), os.pipe()
     with running(tmp_path) as (address, server), socket.socket() as listener:
-        pid = warm_server.ask(address, tmp_path, Descriptors(listener.fileno(), lock, read))
+        pid = warm_server.request_fork(
+            address, tmp_path, Descriptors(listener.fileno(), lock, read)
+        )
         os.close(lock)
-        wait_for((tmp_path / "told").exists, 30, lambda: "the fork server")
-        told = json.loads((tmp_path / "told").read_text())
-        assert (told["parent"], told["colour"], len(told["held"])) == (server.pid, "green", 3)
+        wait_for((tmp_path / "reported").exists, 30, lambda: "the fork server")
+        reported = json.loads((tmp_path / "reported").read_text())
+        assert (reported["parent"], reported["colour"], len(reported["held"])) == (
+            server.pid,
+            "green",
+            3,
+        )
         holder = process_lock.holder(lock_file)
-        assert holder == process_lock.Holder(pid or 0, told["held"][0])
+        assert holder == process_lock.Holder(pid or 0, reported["held"][0])
         os.close(write)
         wait_for(lambda: process_lock.holder(lock_file) is None, 30, lambda: "its end")
     os.close(read)
 
 
 def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
-    ask = (
+    request_fork = (
         "import sys, tempfile; from pathlib import Path; "
         "from podling.launcher.forking import warm_server; lock = tempfile.TemporaryFile(); "
         "held = warm_server.Descriptors(0, lock.fileno(), 0); "
-        "print(warm_server.ask(sys.argv[1], Path(sys.argv[2]), held))"
+        "print(warm_server.request_fork(sys.argv[1], Path(sys.argv[2]), held))"
     )
     alone = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "--user", "--mount"]
     if subprocess.run([*alone, "true"], capture_output=True, check=False).returncode:
@@ -88,7 +94,7 @@ def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
     with running(tmp_path) as (address, _):
         said = [
             subprocess.run(
-                [*prefix, sys.executable, "-c", ask, address, tmp_path],
+                [*prefix, sys.executable, "-c", request_fork, address, tmp_path],
                 capture_output=True,
                 text=True,
                 check=True,
@@ -102,17 +108,19 @@ def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
 def test_it_ends_when_what_it_imported_has_changed(tmp_path: Path) -> None:
     with running(tmp_path) as (address, server), socket.socket() as listener:
         (tmp_path / "imported.py").write_text("CHANGED = True")
-        assert warm_server.ask(address, tmp_path, Descriptors(listener.fileno(), 0)) is None
+        assert (
+            warm_server.request_fork(address, tmp_path, Descriptors(listener.fileno(), 0)) is None
+        )
         assert server.wait(30) == 0
 
 
-def test_it_ends_when_nobody_needs_it(tmp_path: Path) -> None:
+def test_it_ends_when_idle(tmp_path: Path) -> None:
     with running(tmp_path, idle=0.01) as (_, server):
         assert server.wait(30) == 0
 
 
 def test_without_one_there_is_no_answer(tmp_path: Path) -> None:
-    assert warm_server.ask(f"podling-test-{tmp_path}", tmp_path, Descriptors(0, 0)) is None
+    assert warm_server.request_fork(f"podling-test-{tmp_path}", tmp_path, Descriptors(0, 0)) is None
 
 
 @pytest.mark.parametrize("change", ["umask 0", "ulimit -n 100", "export LC_ALL=C", "true"])

@@ -122,7 +122,7 @@ async def test_a_store_that_goes_away_ends_its_api_server(link: Link) -> None:
 
 @asynccontextmanager
 async def strange_store(path: Path, reads: int) -> AsyncIterator[StorageClient]:
-    """A client of something that reads so many bytes (-1: all), answers nothing and hangs up."""
+    """A client of something that reads this many bytes (-1: all), answers nothing and hangs up."""
     ended = asyncio.Queue[None]()
     begun = 0
 

@@ -124,7 +124,7 @@ def test_an_empty_file_leaves_the_defaults(file: Path) -> None:
         ("[" * 500, "is not YAML"),
     ],
 )
-def test_what_is_wrong_is_told_with_file_and_key(file: Path, text: str, words: str) -> None:
+def test_what_is_wrong_is_reported_with_file_and_key(file: Path, text: str, words: str) -> None:
     file.write_text(text)
     with pytest.raises(ConfigFileError) as refused:
         settings_of(file)
@@ -132,7 +132,7 @@ def test_what_is_wrong_is_told_with_file_and_key(file: Path, text: str, words: s
     assert words in str(refused.value)
 
 
-def test_what_is_wrong_does_not_tell_what_may_be_secret(file: Path) -> None:
+def test_what_is_wrong_does_not_reveal_what_may_be_secret(file: Path) -> None:
     for text in (
         "initial-cluster-token: [hunter2",
         "initial-cluster-token: [hunter2]",
@@ -145,7 +145,7 @@ def test_what_is_wrong_does_not_tell_what_may_be_secret(file: Path) -> None:
         assert "hunter2" not in str(refused.value)
 
 
-def test_a_file_that_cannot_be_read_is_told(tmp_path: Path) -> None:
+def test_a_file_that_cannot_be_read_is_reported(tmp_path: Path) -> None:
     for path, words in ((tmp_path / "none", "No such file"), (tmp_path, "Is a directory")):
         with pytest.raises(ConfigFileError, match=words):
             read(path)

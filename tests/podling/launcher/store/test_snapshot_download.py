@@ -60,7 +60,7 @@ async def test_over_tls_both_sides_show_who_they_are(members: Members, tmp_path:
     assert not DISK.exists(tmp_path / "other")
 
 
-async def test_a_user_that_cannot_log_in_is_told(members: Members, tmp_path: Path) -> None:
+async def test_a_user_that_cannot_log_in_is_reported(members: Members, tmp_path: Path) -> None:
     (server,) = await members.start(1, listen=True)
     endpoint = Endpoint(members.endpoint(server), secure=False, user="root", password="guess")
 
@@ -69,7 +69,7 @@ async def test_a_user_that_cannot_log_in_is_told(members: Members, tmp_path: Pat
     assert not DISK.exists(tmp_path / "saved")
 
 
-async def test_nobody_answers(tmp_path: Path) -> None:
+async def test_no_member_answers(tmp_path: Path) -> None:
     (port,) = free_ports(1)
     with pytest.raises(DownloadError, match=f"127.0.0.1:{port} did not give its state"):
         await snapshot_download.download(

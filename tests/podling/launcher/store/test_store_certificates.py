@@ -25,13 +25,13 @@ PEERS = {
 }
 
 
-def told(folder: Path, **flags: Any) -> StoreSettings:
+def reported(folder: Path, **flags: Any) -> StoreSettings:
     return settings(StoreFlags(data_dir=str(folder / "data"), **flags), set(flags))
 
 
 def peers(folder: Path, token: str, name: str = "default") -> PeerTls:
     made = store_certificates.for_peers(
-        told(folder, peer_auto_tls=True, initial_cluster_token=token, name=name, **PEERS),
+        reported(folder, peer_auto_tls=True, initial_cluster_token=token, name=name, **PEERS),
         system_wall_clock,
     )
     assert made is not None
@@ -55,12 +55,12 @@ def trusts(ca: bytes, certificate: bytes) -> bool:
 
 
 def test_in_the_clear_there_is_none(tmp_path: Path) -> None:
-    assert store_certificates.for_clients(told(tmp_path), system_wall_clock) is None
-    assert store_certificates.for_peers(told(tmp_path), system_wall_clock) is None
+    assert store_certificates.for_clients(reported(tmp_path), system_wall_clock) is None
+    assert store_certificates.for_peers(reported(tmp_path), system_wall_clock) is None
 
 
 def test_what_is_made_for_clients_is_kept_and_can_be_trusted(tmp_path: Path) -> None:
-    flags = told(tmp_path, auto_tls=True, **CLIENTS)
+    flags = reported(tmp_path, auto_tls=True, **CLIENTS)
     first = store_certificates.for_clients(flags, system_wall_clock)
     assert first is not None
     certificate = first.certificate.read_bytes()
@@ -75,7 +75,7 @@ def test_a_clients_certificate_names_a_user_only_where_it_is_demanded(
     tmp_path: Path, demanded: bool
 ) -> None:
     authority = str(tmp_path / "ca.crt")
-    flags = told(
+    flags = reported(
         tmp_path, auto_tls=True, trusted_ca_file=authority, client_cert_auth=demanded, **CLIENTS
     )
     made = store_certificates.for_clients(flags, system_wall_clock)
@@ -83,7 +83,7 @@ def test_a_clients_certificate_names_a_user_only_where_it_is_demanded(
     assert made.names_users == demanded
 
 
-def test_members_with_one_token_trust_each_other_and_nobody_else(tmp_path: Path) -> None:
+def test_members_with_one_token_trust_each_other_and_no_others(tmp_path: Path) -> None:
     ours, theirs = peers(tmp_path, "secret", "default"), peers(tmp_path, "other", "default")
     again = peers(tmp_path, "secret", "default")
     assert trusts(ours.ca, again.certificate) and trusts(again.ca, ours.certificate)
@@ -97,7 +97,7 @@ def test_a_certificate_without_its_key_is_refused(tmp_path: Path) -> None:
         authority.issue(Subject(name), tmp_path / f"{name}.crt", tmp_path / f"{name}.key")
     mixed = {"cert_file": str(tmp_path / "a.crt"), "key_file": str(tmp_path / "b.key")}
     with pytest.raises(CertificateError, match="are not a certificate and its key"):
-        store_certificates.for_clients(told(tmp_path, **mixed, **CLIENTS), system_wall_clock)
+        store_certificates.for_clients(reported(tmp_path, **mixed, **CLIENTS), system_wall_clock)
     missing = mixed | {"key_file": str(tmp_path / "c.key")}
     with pytest.raises(CertificateError, match=r"--key-file: .*No such file"):
-        store_certificates.for_clients(told(tmp_path, **missing, **CLIENTS), system_wall_clock)
+        store_certificates.for_clients(reported(tmp_path, **missing, **CLIENTS), system_wall_clock)

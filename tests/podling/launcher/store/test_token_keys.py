@@ -91,8 +91,12 @@ def refused(text: str) -> str:
 
 def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
     for option in ("pub-key", "priv-key"):
-        told = refused(f"sign-method=RS256,{option}={tmp_path / 'none'}")
-        assert f"--auth-token: {option}" in told and "none" in told and "No such file" in told
+        reported = refused(f"sign-method=RS256,{option}={tmp_path / 'none'}")
+        assert (
+            f"--auth-token: {option}" in reported
+            and "none" in reported
+            and "No such file" in reported
+        )
         assert "Is a directory" in refused(f"sign-method=RS256,{option}={tmp_path}")
 
 
@@ -107,8 +111,8 @@ def test_a_key_that_is_none_is_refused(tmp_path: Path) -> None:
         (f"pub-key={key}", "a.key is not a public key, or a certificate"),
         (f"priv-key={private(tmp_path / 'locked', P256, b'p')}", "locked is encrypted"),
     ):
-        told = refused(f"sign-method=ES256,{text}")
-        assert words in told and "secret words" not in told
+        reported = refused(f"sign-method=ES256,{text}")
+        assert words in reported and "secret words" not in reported
 
 
 def test_a_key_of_another_kind_or_too_short_is_refused(tmp_path: Path) -> None:
@@ -124,12 +128,12 @@ def test_a_key_of_another_kind_or_too_short_is_refused(tmp_path: Path) -> None:
         (f"sign-method=HS256,priv-key={short}", "7 bytes"),
         (f"sign-method=HS256,priv-key={curve}", "ec.key: not a key for HS256"),
     ):
-        told = refused(text)
-        assert words in told and "hunter2" not in told
+        reported = refused(text)
+        assert words in reported and "hunter2" not in reported
 
 
 def test_two_keys_that_are_not_a_pair_are_refused(tmp_path: Path) -> None:
     other = public(tmp_path / "other.pub", ec.generate_private_key(ec.SECP256R1()))
     key = private(tmp_path / "a.key", P256)
-    told = refused(f"sign-method=ES256,pub-key={other},priv-key={key}")
-    assert "other.pub is not the public key of" in told
+    reported = refused(f"sign-method=ES256,pub-key={other},priv-key={key}")
+    assert "other.pub is not the public key of" in reported

@@ -15,7 +15,7 @@ def test_tokens_are_simple_or_signed() -> None:
     )
 
 
-def test_what_is_not_told_is_etcds_default() -> None:
+def test_what_is_not_specified_is_etcds_default() -> None:
     assert parse("jwt,sign-method=ES256,pub-key=a.pub") == JwtOptions(
         "ES256", Path("a.pub"), None, 300.0
     )
@@ -44,7 +44,7 @@ def test_what_is_not_told_is_etcds_default() -> None:
         ("jwt,sign-method=RS256,priv-key=k,ttl=-5m", "'-5m' is not a duration"),
     ],
 )  # fmt: skip
-def test_what_is_wrong_is_told(text: str, words: str) -> None:
+def test_what_is_wrong_is_reported(text: str, words: str) -> None:
     with pytest.raises(SettingsError, match="--auth-token") as refused:
         parse(text)
     assert words in str(refused.value)

@@ -27,18 +27,18 @@ def test_a_seed_is_drawn_if_none_is_given() -> None:
 
 def test_a_short_failing_schedule_is_printed_saved_and_fails_when_replayed(tmp_path: Path) -> None:
     saved = tmp_path / "short.json"
-    options = ["--plant", "commit-without-quorum", "--save", str(saved)]
+    options = ["--inject", "commit-without-quorum", "--save", str(saved)]
     found = CliRunner().invoke(
         simulate, ["store", "--seed", "0", "--seeds", "30", "--steps", "40", *options]
     )
     replay = ["store", "--schedule", str(saved)]
-    again = CliRunner().invoke(simulate, [*replay, "--plant", "commit-without-quorum"])
-    honest = CliRunner().invoke(simulate, replay)
+    again = CliRunner().invoke(simulate, [*replay, "--inject", "commit-without-quorum"])
+    without_bug = CliRunner().invoke(simulate, replay)
 
     assert found.exit_code == again.exit_code == 1
     assert "  as it is with " in found.output
     assert "  violated: " in again.output
-    assert honest.exit_code == 0
+    assert without_bug.exit_code == 0
 
 
 def test_a_file_that_is_no_schedule_is_refused(tmp_path: Path) -> None:

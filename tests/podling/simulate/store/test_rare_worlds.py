@@ -67,7 +67,7 @@ def test_a_leaders_snapshot_comes_while_the_member_saves_its_own_on_a_slow_disk(
         assert outcome.counts["restore"] > 0
 
 
-def test_nobody_is_left_of_the_first_members_and_the_last_one_crashes() -> None:
+def test_none_is_left_of_the_first_members_and_the_last_one_crashes() -> None:
     remove = {"member": "leader", "number": "leader"}
     events = (
         Event(2.1, "remove", remove),

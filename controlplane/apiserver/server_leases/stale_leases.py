@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from podling.controlplane.apiserver.storage.interface import KeyValue
 
 
-class Silence:
+class StaleLeases:
     """For how long each key has had the revision that it has."""
 
     def __init__(self, step: float, longest: float) -> None:

@@ -1,4 +1,4 @@
-"""Bugs that are planted are found, soon; so what is not found is not there, as far as that goes."""
+"""The simulation finds each injected bug quickly, so a run without findings means something."""
 
 import pytest
 
@@ -20,7 +20,7 @@ FOUND_BY = {
     "watch-gap": "watches are complete and in order",
     "vote-twice": None,
     "stale-permission": None,
-    "keep-token": "nobody does what he may not",
+    "keep-token": "permissions are enforced",
     "ignore-alarm": "nothing is added without space",
 }
 """The invariant that must be violated; None where several can be."""
@@ -39,7 +39,7 @@ def find(bug: str, seeds: int) -> Outcome:
 
 
 @pytest.mark.parametrize("bug", BUGS)
-def test_a_planted_bug_is_found(bug: str) -> None:
+def test_an_injected_bug_is_found(bug: str) -> None:
     outcome = find(bug, 120)
 
     assert outcome.violation is not None

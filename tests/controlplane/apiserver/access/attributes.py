@@ -10,7 +10,7 @@ def user(name: str, *groups: str, **more: str) -> User:
     return User(name, (*groups, authn.AUTHENTICATED), **more)
 
 
-def ask(who: User | str, text: str, fields: str = "") -> Attributes:
+def attributes_of(who: User | str, text: str, fields: str = "") -> Attributes:
     """From `VERB /path`, or `VERB RESOURCE[/SUBRESOURCE][.GROUP] [NAMESPACE/][NAME]`."""
     caller = who if isinstance(who, User) else user(who)
     verb, what, *rest = text.split(" ")
