@@ -4,30 +4,35 @@
                           `--> Outlet --> client's pipe
 
 A slow client slows the container down, as with every container engine, and loses nothing.
+The end of its input closes that of a process with `stdin_once`; otherwise it detaches the client,
+as in containerd.
 """
 
 import asyncio
 import os
+from collections.abc import Callable
 
 from podling.node.runtime.shim.stdio.outlet import Outlet
 from podling.node.runtime.shim.stdio.output import Pump
 from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised
 
+DETACH_DELAY = 0.5
+"""Seconds for which a client still gets output after its input has ended."""
 
-class _Typing:
-    """Leads to a process's standard input, which outlives the client unless it is for one only."""
 
-    def __init__(self, stdin: Outlet, once: bool) -> None:
+class _Input:
+    """Forwards a client's input to a process."""
+
+    def __init__(self, stdin: Outlet, on_end: Callable[[], None]) -> None:
         self._stdin = stdin
-        self._once = once
+        self._on_end = on_end
 
     def write(self, data: bytes) -> None:
         self._stdin.write(data)
 
     def end(self) -> None:
-        if self._once:
-            self._stdin.end()
+        self._on_end()
 
 
 class Attachment:
@@ -37,6 +42,7 @@ class Attachment:
         """`types`: the client has input for the process; otherwise it only listens."""
         stdin, stdout, stderr = streams.take()
         self._process = process
+        self._detached = False
         self._outlets: list[Outlet] = []
         # A terminal has one output for both.
         for pump, fd in zip(process.pumps, (stdout, stderr), strict=False):
@@ -52,22 +58,35 @@ class Attachment:
         else:
             loop = asyncio.get_running_loop()
             once = process.spec.stdin_once and not process.spec.terminal
-            sink = _Typing(process.stdin, once)
+            sink = _Input(process.stdin, process.stdin.end if once else self._detach_soon)
             self._typing = Pump(stdin, sink, loop.add_reader, loop.remove_reader)
             process.stdin.feeders.append(self._typing)
 
     async def ended(self) -> None:
-        """Wait until the process has ended, and the client has all that it printed."""
-        await self._process.settled.wait()
+        """Wait until the process has ended or the client is detached, and all output is written."""
         for outlet in self._outlets:
             await outlet.closed.wait()
+        if not self._detached:
+            await self._process.settled.wait()
+
+    def _detach_soon(self) -> None:
+        asyncio.get_running_loop().call_later(DETACH_DELAY, self._detach)
+
+    def _detach(self) -> None:
+        self._detached = True
+        self._unsubscribe()
+        for outlet in self._outlets:
+            outlet.end()
+
+    def _unsubscribe(self) -> None:
+        for pump in self._process.pumps:
+            pump.copies = [outlet for outlet in pump.copies if outlet not in self._outlets]
 
     def close(self) -> None:
         """Let go of the client, who may be gone."""
         for outlet in self._outlets:
             outlet.close()
-        for pump in self._process.pumps:
-            pump.copies = [outlet for outlet in pump.copies if outlet not in self._outlets]
+        self._unsubscribe()
         if self._typing is not None and self._process.stdin is not None:
             self._process.stdin.feeders.remove(self._typing)
             self._typing.close()

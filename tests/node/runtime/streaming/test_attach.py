@@ -35,6 +35,7 @@ async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:
             await session.say(0, text)
             await session.hear(1, text)
             await session.say(255, b"\0")
+            assert (await session.status())["status"] == "Success", "the client is detached"
     assert (await node.status(container)).state == cri.CONTAINER_RUNNING
 
 
