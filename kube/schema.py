@@ -30,12 +30,24 @@ _ZERO = {
 _MAY_BE_LEFT_OUT = frozenset(
     {
         ("io.k8s.api.core.v1.Event", "metadata"),
+        ("io.k8s.api.core.v1.LimitRangeSpec", "limits"),
         ("io.k8s.api.discovery.v1.EndpointSlice", "endpoints"),
         ("io.k8s.api.rbac.v1.ClusterRole", "rules"),
         ("io.k8s.api.rbac.v1.Role", "rules"),
+        ("io.k8s.api.storage.v1.CSINodeSpec", "drivers"),
     }
 )
 """Required by the published definitions, though kube-apiserver takes objects without them."""
+_CRD_TYPES = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1"
+_ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
+    "io.k8s.api.core.v1.HTTPHeader": {"value": str},
+    "io.k8s.api.core.v1.SleepAction": {"seconds": int},
+    "io.k8s.api.core.v1.Sysctl": {"value": str},
+    "io.k8s.api.storage.v1.CSIDriver": {"spec": dict},
+    "io.k8s.api.storage.v1.TokenRequest": {"audience": str},
+    f"{_CRD_TYPES}.CustomResourceDefinitionVersion": {"served": bool, "storage": bool},
+}
+"""Required too, but Go decodes a missing one as its zero value, which is valid."""
 
 
 @dataclass(slots=True)
@@ -90,6 +102,9 @@ def unknown_field_texts(findings: Findings) -> list[str]:
 
 
 def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict: bool) -> None:
+    if kind.name in _ZERO_IF_LEFT_OUT and not findings.keep_empty:
+        zeros = _ZERO_IF_LEFT_OUT[kind.name]
+        obj.update({name: zero() for name, zero in zeros.items() if obj.get(name) is None})
     fields = kind.fields
     gone: list[str] = []
     nulls: list[str] = []
@@ -171,6 +186,9 @@ def _map(rule: Field, values: Any, path: _Path, findings: Findings, strict: bool
     for key, value in values.items():
         if type(value) is not str or item.form is not _STRING:
             values[key] = _item(item, value, (path, f"[{key}]"), findings, strict)
+    if item.form is Form.QUANTITY and not findings.errors:  # a ResourceList
+        for key, value in values.items():
+            values[key] = quantity.rounded_to_milli(value)
 
 
 def _item(rule: Field, value: Any, path: _Path, findings: Findings, strict: bool) -> Any:

@@ -105,6 +105,14 @@ def canonical(value: str | int | float) -> str:
 
 
 @lru_cache(maxsize=4096)
+def rounded_to_milli(text: str) -> str:
+    """A canonical quantity, rounded up to thousandths (upstream: SetDefaults_ResourceList)."""
+    amount = parse(text)
+    missing = -amount.nanos % 10**6
+    return str(amount + Quantity(missing)) if missing and amount > ZERO else text
+
+
+@lru_cache(maxsize=4096)
 def _canonical_text(text: str) -> str:
     quantity = parse(text)
     return text if _is_kept(text) else str(quantity)

@@ -282,3 +282,24 @@ def test_null_in_a_list_or_map_is_the_zero_value() -> None:
     config = {"data": {"a": None}}
     assert schema.check(kinds.CONFIG_MAP, config).errors == []
     assert config["data"] == {"a": ""}
+
+
+@pytest.mark.parametrize(
+    ("type_name", "given", "stored"),
+    [
+        ("api.core.v1.HTTPHeader", {"name": "a", "value": None}, {"name": "a", "value": ""}),
+        ("api.core.v1.SleepAction", {}, {"seconds": 0}),
+        ("api.storage.v1.CSIDriver", {}, {"spec": {}}),
+        (
+            "apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceDefinitionVersion",
+            {"name": "v1", "served": True},
+            {"name": "v1", "served": True, "storage": False},
+        ),
+        ("api.core.v1.ResourceQuotaSpec", {"hard": {"cpu": "1.5m"}}, {"hard": {"cpu": "2m"}}),
+    ],
+)
+def test_values_are_completed_as_upstream_does(
+    type_name: str, given: object, stored: object
+) -> None:
+    assert schema.check(f"io.k8s.{type_name}", given).errors == []
+    assert given == stored
