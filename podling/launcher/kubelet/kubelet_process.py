@@ -39,7 +39,7 @@ async def _serve(config: KubeletConfig, access: Kubeconfig) -> int:
     stop, rng, metrics = Shutdown(), ids.system_rng(), CollectorRegistry()
     ProcessCollector(registry=metrics)
     transport = kubeconfig.transport(access)
-    client = Client(transport, user_agent=f"podling-kubelet/{config.node_name}")
+    client = Client(transport, user_agent=f"kubelet/{config.node_name}")
     informers = InformerFactory(client, rng, on_death=stop.fail)
     kubelet = Kubelet(config, client, informers, system_wall_clock, rng, stop.fail, metrics)
     parts: list[Component] = [LoopLag(metrics), informers, kubelet, PowerSignal(kubelet.shutdown)]

@@ -55,7 +55,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
         cluster.hollow_node_names, HOLLOW_LABEL, PROFILES[cluster.timings].node_lease_renew_interval
     )
     transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
-    client = _EventsLast(transport, user_agent=f"podling-node/{name}")
+    client = _EventsLast(transport, user_agent=f"kubelet/{name}")
     nodes = HollowNodes(config, client, system_wall_clock, ids.system_rng(), stop.fail)
 
     async def report_ready() -> None:

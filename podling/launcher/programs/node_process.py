@@ -45,7 +45,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     stop = Shutdown()
     rng = ids.system_rng()
-    number, agent = cluster.nodes.index(node), f"podling-node/{node.name}"
+    number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
     timeout = PROFILES[cluster.timings].node_request_timeout
     transport = tls.replicas_transport(layout, cluster, node.name, number)
     client = Client(transport, user_agent=agent, request_timeout=timeout)

@@ -232,7 +232,7 @@ class Managers:
 
     def _client(self, user: User) -> Client:
         transport = InProcessTransport(self._server.core.handler.handle, user)
-        return Client(transport, user_agent=f"podling/{user.name}")
+        return Client(transport, user_agent=user.name.removeprefix("system:"))
 
     def _recorder(self, client: Client, component: str) -> EventRecorder:
         return EventRecorder(client, component, system_wall_clock)
