@@ -107,10 +107,12 @@ from podling.kube.kinds import (
     ENDPOINT_SLICE,
     ENDPOINTS,
     EVENT,
+    INGRESS,
     LEASE,
     LIMIT_RANGE,
     NAMESPACE,
     NODE,
+    PERSISTENT_VOLUME_CLAIM,
     POD,
     PRIORITY_CLASS,
     RESOURCE_QUOTA,
@@ -316,10 +318,13 @@ class ApiCore:
             ),
             "StorageObjectInUseProtection": StorageObjectInUseProtection(),
             "RuntimeClass": RuntimeClass(self._existing(RUNTIME_CLASS)),
+            "DefaultStorageClass": DefaultClass(
+                PERSISTENT_VOLUME_CLAIM, self.cache, self.catalogue
+            ),
+            "DefaultIngressClass": DefaultClass(INGRESS, self.cache, self.catalogue),
         }
         enabled = [each for name, each in plugins.items() if name not in config.disabled_plugins]
         always = (
-            DefaultClass(self.cache, self.catalogue),
             EscalationPrevention(self.access),
             SignerPermissions(self.access),
         )
@@ -401,7 +406,7 @@ class ApiCore:
         dependencies = self._dependencies
         nodes, node_kind = dependencies.node_logs, self.catalogue.of(NODE)
         objects = RestObjects(
-            self.registry, self.lists, self.watches, dependencies.clock, self.heavy
+            self.registry, self.lists, self.watches, dependencies.clock, self.heavy, self.access
         )
         documents = RestDocuments(
             Discovery(self.catalogue),

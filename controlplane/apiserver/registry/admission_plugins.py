@@ -12,10 +12,9 @@ from podling.kube.objects.meta import Object
 
 PLUGINS = frozenset(
     {
-        "DefaultTolerationSeconds", "LimitRanger", "NamespaceLifecycle", "NodeRestriction",
-        "PersistentVolumeClaimResize", "Priority", "ResourceQuota", "RuntimeClass",
-        "ServiceAccount",
-        "StorageObjectInUseProtection",
+        "DefaultIngressClass", "DefaultStorageClass", "DefaultTolerationSeconds", "LimitRanger",
+        "NamespaceLifecycle", "NodeRestriction", "PersistentVolumeClaimResize", "Priority",
+        "ResourceQuota", "RuntimeClass", "ServiceAccount", "StorageObjectInUseProtection",
     }
 )  # fmt: skip
 """The names by which they can be left out."""

@@ -53,7 +53,7 @@ def check_preconditions(kind: Kind, obj: Object, options: DeleteOptions) -> None
     ):
         if wanted and wanted != found:
             raise errors.Conflict(
-                kind=kind,
+                kind=replace(kind, plural=kind.kind),  # upstream's text has the kind here
                 name=meta.name(obj),
                 message=(
                     f"the {what} in the precondition ({wanted}) does not match the {what} in "

@@ -30,9 +30,10 @@ _KEPT = (
 
 
 def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> None:
-    """Kind, namespace and name in the body agree with the URL; what the body leaves out is set.
+    """Kind, namespace and name in the body agree with the URL; kind and namespace may be omitted.
 
-    Without a `name` in the URL the body's stands. Raises errors.BadRequest or errors.Invalid.
+    Without a `name` in the URL the body's stands. A cluster-scoped object loses its namespace.
+    Raises errors.BadRequest.
     """
     api_version, kind_name = obj.get("apiVersion"), obj.get("kind")
     if (api_version or kind.api_version, kind_name or kind.kind) != (kind.api_version, kind.kind):
@@ -44,17 +45,10 @@ def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> N
     metadata = _metadata(obj)
     given = metadata.get("namespace") or ""
     if not kind.namespaced:
-        if given:
-            raise errors.Invalid(
-                kind=kind,
-                name=meta.name(obj),
-                errors=[FieldError.forbidden("metadata.namespace", "not allowed on this type")],
-            )
         metadata.pop("namespace", None)
     elif given and given != namespace:
         raise errors.BadRequest(
-            f"the namespace of the provided object does not match the namespace sent on the "
-            f"request ({given} and {namespace})"
+            "the namespace of the provided object does not match the namespace sent on the request"
         )
     else:
         metadata["namespace"] = namespace
@@ -98,6 +92,34 @@ def check_uid(kind: Kind, new: Object, old: Object) -> None:
         )
 
 
+def check_no_uid(kind: Kind, obj: Object) -> None:
+    """A body with a uid must not recreate its deleted object. Raises errors.Conflict."""
+    if uid := meta.uid(obj):
+        text = (
+            f"uid mismatch: the provided object specified uid {uid}, "
+            "and no existing object was found"
+        )
+        raise errors.Conflict(kind=kind, name=meta.name(obj), message=text)
+
+
+def deduplicate_owners(obj: Object) -> list[str]:
+    """Drop exact duplicates among the owner references; returns the warnings for the client."""
+    owners = obj["metadata"].get("ownerReferences") or ()
+    if len(owners) < 2:
+        return []
+    unique: dict[frozenset[tuple[str, Any]], Object] = {}
+    dropped = [
+        owner.get("uid", "")
+        for owner in owners
+        if unique.setdefault(frozenset(owner.items()), owner) is not owner
+    ]
+    if not dropped:
+        return []
+    obj["metadata"]["ownerReferences"] = list(unique.values())
+    text = ".metadata.ownerReferences contains duplicate entries; duplicate UID(s) observed: "
+    return [text + ", ".join(dropped)]
+
+
 def finalizer_errors(new: Object, old: Object) -> list[FieldError]:
     """An object that is being deleted takes no new finalizers."""
     if not meta.is_deleting(old):
@@ -126,10 +148,8 @@ def require_name(kind: Kind, obj: Object) -> None:
 
 
 def _check_name(metadata: dict[str, Any], name: str) -> None:
-    given = metadata.get("name")
-    if not given:
-        metadata["name"] = name
-    elif given != name:
+    given = metadata.get("name") or ""
+    if given != name:
         raise errors.BadRequest(
             f"the name of the object ({given}) does not match the name on the URL ({name})"
         )

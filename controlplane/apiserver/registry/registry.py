@@ -464,6 +464,7 @@ def _manage(
 
     What admission and the strategy change after this has no manager, nor has a binding.
     """
+    call.warn(object_meta.deduplicate_owners(new))
     resource.strategy.default(new)
     if call.applies or subresource == "binding":
         return new

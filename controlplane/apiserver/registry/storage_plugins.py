@@ -53,16 +53,17 @@ CLASSIFIED = {
 
 
 class DefaultClass:
-    """Who names no class gets the default one; an empty name is a name."""
+    """A new object of `kind` that names no class gets the default one; "" counts as a name."""
 
-    def __init__(self, cache: WatchCache, catalogue: Catalogue) -> None:
+    def __init__(self, kind: Kind, cache: WatchCache, catalogue: Catalogue) -> None:
+        self._kind = kind
         self._cache = cache
         self._catalogue = catalogue
 
     async def mutate(self, admission: Admission) -> None:
-        found = CLASSIFIED.get(admission.kind)
-        if found is None or admission.operation != CREATE or admission.subresource:
+        if admission.operation != CREATE or admission.subresource or admission.kind != self._kind:
             return
+        found = CLASSIFIED[self._kind]
         assert admission.obj is not None
         spec = admission.obj.setdefault("spec", {})
         is_named = spec.get(found.field) is not None

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from podling.aiokit import durations
 from podling.controlplane.apiserver.request.routes import is_true
 from podling.kube.objects import errors
 from podling.kube.objects.errors import FieldError
@@ -129,7 +130,7 @@ def list_options(query: Mapping[str, str]) -> ListOptions:
         field_selector=query.get("fieldSelector", ""),
         resource_version=query.get("resourceVersion", ""),
         resource_version_match=query.get("resourceVersionMatch", ""),
-        limit=_integer(query, "limit") or 0,
+        limit=max(_integer(query, "limit") or 0, 0),
         continue_token=query.get("continue", ""),
         timeout_seconds=_integer(query, "timeoutSeconds"),
         send_initial_events=None if initial in (None, "") else is_true(initial),
@@ -138,9 +139,19 @@ def list_options(query: Mapping[str, str]) -> ListOptions:
     version = options.resource_version
     if version and not (version.isascii() and version.isdigit()):
         _raise([FieldError.invalid("resourceVersion", version, "must be a number")], "ListOptions")
-    if options.limit < 0:
-        _raise([FieldError.invalid("limit", options.limit, "must not be negative")], "ListOptions")
     return options
+
+
+def timeout(query: Mapping[str, str], longest: float) -> float:
+    """Seconds that a request may take: `?timeout=`, up to `longest`. Raises errors.BadRequest."""
+    text = query.get("timeout")
+    if not text:
+        return longest
+    try:
+        return min(durations.parse(text), longest) or longest
+    except ValueError as error:
+        text = f"invalid timeout specified in the request URL - {error}"
+        raise errors.BadRequest(text) from error
 
 
 def check_list(options: ListOptions) -> None:

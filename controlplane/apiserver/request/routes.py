@@ -36,6 +36,8 @@ _VERBS = {
 
 #: What follows `/namespaces/NAME/` and is a part of the namespace itself, not a resource in it.
 _NAMESPACE_SUBRESOURCES = frozenset({"status", "finalize"})
+#: Verbs that a selector confines. With any other, it must not count for authorisation.
+_SELECTING = frozenset({"list", "watch", "deletecollection"})
 _SELECTOR_MAX = 1024
 """Characters of a field selector in which a name is looked for, before authorisation."""
 
@@ -85,6 +87,7 @@ def parse(method: str, path: str, query: Mapping[str, str]) -> Route:
     resource, name, subresource, *tail = [*rest, "", "", ""][: max(len(rest), 3)]
     if not subresource:
         verb = _collection_verb(verb, name, query)
+    selects = not name and verb in _SELECTING
     return Route(
         verb=verb,
         path=clean,
@@ -96,7 +99,7 @@ def parse(method: str, path: str, query: Mapping[str, str]) -> Route:
         name=name,
         subresource=subresource,
         tail="/".join(tail),
-        field_selector=field_selectors.EVERYTHING if name else _field_selector(query),
+        field_selector=_field_selector(query) if selects else field_selectors.EVERYTHING,
     )
 
 
@@ -106,6 +109,7 @@ def attributes(user: User, route: Route) -> Attributes:
     A namespace is in itself, as upstream has it; a list that a field selector confines to one
     object counts as a request for that object.
     """
+    is_namespace = route.resource == "namespaces" and not route.group
     return Attributes(
         user=user,
         verb=route.verb,
@@ -114,15 +118,15 @@ def attributes(user: User, route: Route) -> Attributes:
         group=route.group,
         resource=route.resource,
         subresource=route.subresource,
-        namespace=route.name if route.resource == "namespaces" else route.namespace,
+        namespace=route.name if is_namespace else route.namespace,
         name=route.name or route.selected_name,
         field_selector=route.field_selector,
     )
 
 
 def is_true(value: str | None) -> bool:
-    """How the API reads a boolean query parameter: present and neither `false` nor `0`."""
-    return value is not None and value not in ("false", "0")
+    """How the API reads a boolean query parameter: present, and not `0` or `false` in any case."""
+    return value is not None and value.lower() not in ("false", "0")
 
 
 def _group_version(parts: list[str]) -> tuple[str, str, list[str]] | None:

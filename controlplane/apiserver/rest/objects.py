@@ -1,24 +1,23 @@
 """The verbs of a resource: decodes a request, calls the registry, renders the result."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
-from itertools import chain, islice
 
 import orjson
 
 from podling.aiokit.clock import WallClock
+from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork, weigh
-from podling.controlplane.apiserver.registry import patching
+from podling.controlplane.apiserver.registry import object_meta, patching
 from podling.controlplane.apiserver.registry.collection_deletion import delete_all
 from podling.controlplane.apiserver.registry.patching import Patch
 from podling.controlplane.apiserver.registry.registry import Call, Change, Deleted, Registry
-from podling.controlplane.apiserver.request import bodies, negotiation, warning_headers
+from podling.controlplane.apiserver.request import bodies, negotiation, routes, warning_headers
 from podling.controlplane.apiserver.request.bodies import Decoded
 from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
     ApiResponse,
-    Sink,
     json_response,
 )
 from podling.controlplane.apiserver.request.negotiation import PatchType
@@ -33,10 +32,10 @@ from podling.controlplane.apiserver.request.options import (
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.request.structure import Check, Undecodable, accept
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest import rendering
+from podling.controlplane.apiserver.rest import list_responses, rendering
 from podling.controlplane.apiserver.rest.converted_watch import ConvertedWatch, Judge, StoredFrames
 from podling.controlplane.apiserver.rest.rendering import Form
-from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists, Page
+from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
@@ -47,13 +46,9 @@ from podling.kube.patches import applied_check, managed_fields
 from podling.kube.patches.field_sets import EMPTY
 from podling.kube.patches.granular import Schema
 
-FIRST_PIECES = 3
-"""Pieces of a list that are made before the answer begins. A list that has no more is sent whole:
-its head, one piece of objects, its end."""
+PATCH_OPTIONS = "PatchOptions.meta.k8s.io"
 SHOWN_MAX = 1000
 """Bytes of a patch that are repeated in the error it makes."""
-BYTES_OF_A_VALUE = 32
-"""At least, in objects that have been accepted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +88,9 @@ class RestObjects:
         watches: WatchStreams,
         clock: WallClock,
         heavy: HeavyWork,
+        access: AccessControl,
     ) -> None:
+        self._access = access
         self._registry = registry
         self._lists = lists
         self._watches = watches
@@ -133,22 +130,12 @@ class RestObjects:
         page = await self._lists.page(
             request.resource, request.namespace, list_options(request.http.query)
         )
-        weight = _weight_of_a_piece(request, page)
+        weight = list_responses.piece_weight(request.form, page)
         if not request.form.is_stored:
             await self._heavy.turn().step()
         content_type = request.form.accepted.content_type
         pieces = rendering.render_list(request.form, page)
-        return await self._in_pieces(pieces, content_type, weight)
-
-    async def _in_pieces(
-        self, pieces: Iterator[bytes], content_type: str, weight: int = 0
-    ) -> ApiResponse:
-        """What is long is written while it is made; `weight` is that of the heaviest piece."""
-        begun, rest = await self._heavy.run(weight, _first_piece, pieces)
-        if rest is None:
-            return ApiResponse(200, begun, content_type=content_type)
-        stream = _Pieces(begun, rest, self._heavy, weight).write
-        return ApiResponse(200, content_type=content_type, stream=stream)
+        return await list_responses.respond(pieces, content_type, self._heavy, weight)
 
     async def watch(self, request: ObjectRequest) -> ApiResponse:
         query = dict(request.http.query)
@@ -191,37 +178,41 @@ class RestObjects:
     async def update(self, request: ObjectRequest) -> ApiResponse:
         """A PUT, of the object or of its status."""
         call = self.call(request, "UpdateOptions")
-        body = orjson.dumps(await self.body(request, call))
-        try:
-            updated = await self._registry.update(
-                request.stored,
-                request.namespace,
-                request.name,
-                lambda _: _loads(body),
-                call,
-                subresource=request.route.subresource,
-            )
-        except errors.NotFound:
-            if request.route.subresource or not self._may_create(request, _loads(body)):
-                raise
-            return await self._create_by_update(request, _loads(body), call)
-        return await self.written(request, updated, call)
+        obj = await self.body(request, call)
+        object_meta.check_identity(request.stored.kind, obj, request.namespace, request.name)
+        body = orjson.dumps(obj)
+        # Some kinds are created by a PUT; not if it is meant for an object that was there.
+        known = meta.uid(obj) or meta.resource_version(obj)
+        creates = request.resource.strategy.allow_create_on_update and not known
+        return await self._upsert(request, lambda _: _loads(body), call, creates=creates)
 
-    def _may_create(self, request: ObjectRequest, body: Object) -> bool:
-        """Some kinds are created by a PUT; not if it is meant for an object that was there."""
-        known = meta.uid(body) or meta.resource_version(body)
-        return request.resource.strategy.allow_create_on_update and not known
-
-    async def _create_by_update(
-        self, request: ObjectRequest, body: Object, call: Call
+    async def _upsert(
+        self,
+        request: ObjectRequest,
+        change: Callable[[Object | None], Object],
+        call: Call,
+        *,
+        creates: bool = True,
     ) -> ApiResponse:
-        body.setdefault("metadata", {}).setdefault("name", request.name)
-        if meta.name(body) != request.name:
-            raise errors.BadRequest(
-                f"the name of the object ({meta.name(body)}) does not match the name on the URL "
-                f"({request.name})"
-            )
-        created = await self._registry.create(request.stored, request.namespace, body, call)
+        """Update the object or, with `creates`, create a missing one from `change(None)`."""
+        where, subresource = (request.stored, request.namespace), request.route.subresource
+        update = partial(
+            self._registry.update, *where, request.name, change, call, subresource=subresource
+        )
+        try:
+            return await self.written(request, await update(), call)
+        except errors.NotFound:
+            if subresource or not creates:
+                raise
+        # So far the request is authorised only to update or to patch.
+        creation = replace(request.route, verb="create")
+        await self._access.authorize(routes.attributes(call.user, creation))
+        first = await self._heavy.run(call.weight, change, None)
+        object_meta.check_no_uid(request.kind, first)
+        try:
+            created = await self._registry.create(*where, first, call)
+        except errors.AlreadyExists:  # A concurrent request has created it.
+            return await self.written(request, await update(), call)
         return await self.written(request, created, call, status=201)
 
     async def patch(self, request: ObjectRequest) -> ApiResponse:
@@ -258,18 +249,7 @@ class RestObjects:
             )  # fmt: skip
             return _accept(resource, merged, call, ())
 
-        where = (request.stored, request.namespace)
-        try:
-            updated = await self._registry.update(
-                *where, request.name, change, call, subresource=subresource
-            )
-        except errors.NotFound:
-            if subresource:
-                raise
-            first = await self._heavy.run(call.weight, change, None)
-            created = await self._registry.create(*where, first, call)
-            return await self.written(request, created, call, status=201)
-        return await self.written(request, updated, call)
+        return await self._upsert(request, change, call)
 
     async def configuration(
         self, request: ObjectRequest, call: Call, kind: Kind, schema: Schema, check: Check
@@ -277,9 +257,7 @@ class RestObjects:
         """What the request applies, an object of `kind`: YAML, as JSON is."""
         if not call.options.field_manager:
             missing = FieldError.required("fieldManager", "is required for apply patch")
-            raise errors.Invalid(
-                kind=None, name="", errors=[missing], kind_name="PatchOptions.meta.k8s.io"
-            )
+            raise errors.Invalid(kind=None, name="", errors=[missing], kind_name=PATCH_OPTIONS)
         call.applies = True
         body = request.http.body
         weight = bodies.weigh(negotiation.YAML, body)
@@ -329,6 +307,9 @@ class RestObjects:
             http.header("content-type"),
             [each for each in request.resource.patch_types if each in patching.SUPPORTED],
         )
+        if call.options.force:
+            wrong = FieldError.forbidden("force", "may not be specified for non-apply patch")
+            raise errors.Invalid(kind=None, name="", errors=[wrong], kind_name=PATCH_OPTIONS)
         if len(http.body) > bodies.MAX_BODY:
             raise errors.RequestEntityTooLarge(limit=bodies.MAX_BODY)
         weight = strict_json.weigh(http.body)
@@ -356,7 +337,7 @@ class RestObjects:
         shown = await delete_all(self._registry, request.stored, page.entries, options, call, turn)
         pieces = rendering.render_values(request.form, page.revision, shown)
         weight = WAITS if request.resource.waits else 0
-        return await self._in_pieces(pieces, negotiation.JSON, weight)
+        return await list_responses.respond(pieces, negotiation.JSON, self._heavy, weight)
 
     def call(self, request: ObjectRequest, options_kind: str) -> Call:
         options = write_options(request.http.query, options_kind)
@@ -413,46 +394,6 @@ def _accept(resource: Resource, obj: Object, call: Call, duplicates: Sequence[st
 def _loads(body: bytes) -> Object:
     obj: Object = orjson.loads(body)
     return obj
-
-
-class _Pieces:
-    """The rest of a long list."""
-
-    def __init__(self, begun: bytes, rest: Iterator[bytes], heavy: HeavyWork, weight: int) -> None:
-        self._begun = begun
-        self._rest = rest
-        self._heavy = heavy
-        self._weight = weight
-
-    async def write(self, sink: Sink) -> None:
-        sink.write(self._begun)
-        turn = self._heavy.turn()
-        while True:
-            await turn.step()
-            piece = await self._heavy.run(self._weight, next, self._rest, b"")
-            if not piece:
-                return
-            sink.write(piece)
-            await sink.drain()
-
-
-def _weight_of_a_piece(request: ObjectRequest, page: Page) -> int:
-    """Of the heaviest of those that a list is made in."""
-    sizes = (len(entry.value) for entry in page.entries)
-    if request.form.accepted.media_type == negotiation.PROTOBUF:
-        return sum(sizes) // BYTES_OF_A_VALUE  # There is one piece.
-    if request.form.is_stored:
-        return 0
-    return WAITS if request.resource.waits else max(sizes, default=0) // BYTES_OF_A_VALUE
-
-
-def _first_piece(pieces: Iterator[bytes]) -> tuple[bytes, Iterator[bytes] | None]:
-    """What an answer begins with, and the rest if there is any."""
-    begun = list(islice(pieces, FIRST_PIECES))
-    more = next(pieces, None)
-    if more is None:
-        return b"".join(begun), None
-    return b"".join(begun), chain((more,), pieces)
 
 
 def _check_kind(kind: Kind, obj: Object) -> None:

@@ -141,7 +141,20 @@ class RestProxy:
         options = ListOptions(label_selector=f"{SERVICE_NAME}={wanted.name}", resource_version="0")
         page = await self._lists.page(slices, obj["metadata"]["namespace"], options)
         found = [encoded.load(ENDPOINT_SLICE, entry.key_value()) for entry in page.entries]
-        return self._rng.choice(proxy_targets.of_service(obj, found, wanted))
+        targets = proxy_targets.of_service(obj, found, wanted)
+        self._rng.shuffle(targets)
+        for target in targets:
+            if await self._is_pod(obj["metadata"]["namespace"], target):
+                return target
+        raise errors.ServiceUnavailable(f'no endpoints available for service "{wanted.name}"')
+
+    async def _is_pod(self, namespace: str, target: Target) -> bool:
+        """Whether the endpoint's pod has its address: an EndpointSlice can name any address."""
+        try:
+            entry = await self._lists.one(self._catalogue.of(POD), namespace, target.pod, 0)
+        except errors.NotFound:
+            return False
+        return {"ip": target.host} in entry.decode().get("status", {}).get("podIPs", ())
 
     async def _upgrade(
         self, http: ApiRequest, target: Target, path: str, headers: Mapping[str, str]

@@ -34,6 +34,8 @@ class Target:
     port: int
     is_node_agent: bool = False
     """It knows this server by its certificate, and this server it by the cluster's authority."""
+    pod: str = ""
+    """The pod that a Service's endpoint refers to."""
 
     @property
     def url(self) -> str:
@@ -100,7 +102,12 @@ def of_service(service: Object, slices: Iterable[Object], wanted: ProxyName) -> 
             raise errors.ServiceUnavailable(text)
         name = found[0].get("name") or ""
     targets = [
-        Target(wanted.scheme or "http", endpoint["addresses"][0], port["port"])
+        Target(
+            wanted.scheme or "http",
+            endpoint["addresses"][0],
+            port["port"],
+            pod=(endpoint.get("targetRef") or {}).get("name", ""),
+        )
         for each in slices
         for port in each.get("ports") or ()
         if (port.get("name") or "") == name and port.get("port")
@@ -108,7 +115,7 @@ def of_service(service: Object, slices: Iterable[Object], wanted: ProxyName) -> 
         if (endpoint.get("conditions") or {}).get("ready") is not False
     ]
     if not targets:
-        text = f"no endpoints available for service {meta.name(service)!r}"
+        text = f'no endpoints available for service "{meta.name(service)}"'
         raise errors.ServiceUnavailable(text)
     return targets
 

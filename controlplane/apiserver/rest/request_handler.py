@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Protocol
 
 from podling.controlplane.apiserver.access_control import AccessControl
-from podling.controlplane.apiserver.request import routes, warning_headers
+from podling.controlplane.apiserver.request import options, routes, warning_headers
 from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
     ApiResponse,
@@ -106,13 +106,16 @@ class RequestHandler:
         if not route.is_resource:
             await self.authorize(request, route)
             return await self._paths.handle(request, route)
+        # The query of a proxied request is its backend's, and a watch has `timeoutSeconds`.
+        query = {} if route.subresource == "proxy" or route.verb == "watch" else request.query
+        seconds = options.timeout(query, REQUEST_SECONDS)
         with self._in_flight.admitted(route.verb, request.user):
             try:
-                async with asyncio.timeout(REQUEST_SECONDS):
+                async with asyncio.timeout(seconds):
                     request = await self.authorize(request, route)
                     return await self._resource(request, route, body)
             except TimeoutError:
-                raise _too_late(route.verb) from None
+                raise _timed_out(route.verb, seconds) from None
 
     async def authorize(self, request: ApiRequest, route: Route) -> ApiRequest:
         """The request, as the user whom its caller impersonates.
@@ -161,8 +164,8 @@ def error_response(error: ApiError) -> ApiResponse:
     return json_response(error.to_status(), error.code, headers)
 
 
-def _too_late(verb: str) -> ApiError:
-    text = f"request did not complete within {REQUEST_SECONDS:g} s"
+def _timed_out(verb: str, seconds: float) -> ApiError:
+    text = f"request did not complete within {seconds:g} s"
     if verb in READING:
         return errors.Timeout(text, retry_after=1)
     return errors.Timeout(f"{text}; its outcome is unknown, it may have happened or may still")

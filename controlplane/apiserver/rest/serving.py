@@ -27,8 +27,9 @@ def require(resource: Resource | None, route: Route) -> Resource:
         part = resource.subresources.get(route.subresource)
         if part is None:
             raise errors.NotFound()
-        # What is behind `/proxy` answers every method.
-        if route.verb not in part.verbs and route.subresource != "proxy":
+        # What is behind `/proxy` answers every method. Below `/watch/` the verb hides the method.
+        proxied = route.subresource == "proxy" and route.verb != "watch"
+        if route.verb not in part.verbs and not proxied:
             raise errors.MethodNotAllowed(verb=route.verb)
         return resource
     everywhere = resource.kind.namespaced and not route.namespace

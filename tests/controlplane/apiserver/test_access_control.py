@@ -125,3 +125,42 @@ async def test_a_server_that_starts_knows_the_roles_in_the_store() -> None:
     async with running_api(storage, ids=Ids("other")) as again:
         again.user = JANE
         assert (await again.get(CONFIG_MAPS)).status == 200
+
+
+async def allow(api: Api, verb: str, *names: str) -> None:
+    """Let Jane do that to any resource of the namespace, and go on as her."""
+    api.user = ADMIN
+    rule = {"apiGroups": ["*"], "resources": ["*"], "verbs": [verb], "resourceNames": names}
+    await api.create(ROLES, {"metadata": {"name": verb}, "rules": [rule]})
+    await api.create(BINDINGS, binding(verb, f"Role/{verb}"))
+    api.user = JANE
+
+
+@pytest.mark.parametrize("verb", ["patch", "update"])
+async def test_a_write_that_creates_needs_the_permission_to_create(api: Api, verb: str) -> None:
+    url = "/apis/coordination.k8s.io/v1/namespaces/default/leases/a"
+    write = api.apply if verb == "patch" else api.put
+    await allow(api, verb)
+    refused = await write(url, {"metadata": {"name": "a"}})
+    assert refused.status == 403
+    assert 'User "jane" cannot create resource "leases"' in refused.json["message"]
+    await allow(api, "create", "a")
+    assert (await write(url, {"metadata": {"name": "a"}})).status == 201
+
+
+async def test_a_field_selector_does_not_name_the_object_of_a_creation(api: Api) -> None:
+    await allow(api, "create", "mine")
+    url = f"{CONFIG_MAPS}?fieldSelector=metadata.name=mine"
+    assert (await api.post(url, config_map("other"))).status == 403
+
+
+async def test_the_permission_to_watch_does_not_open_a_proxy(api: Api) -> None:
+    await allow(api, "watch")
+    reply = await api.post("/api/v1/watch/namespaces/default/pods/a/proxy/x", b"x")
+    assert reply.status == 405
+
+
+async def test_a_custom_kind_called_namespaces_is_authorised_in_its_namespace(api: Api) -> None:
+    await allow(api, "get")
+    reply = await api.get("/apis/example.com/v1/namespaces/kube-system/namespaces/default")
+    assert reply.status == 403

@@ -204,3 +204,20 @@ async def test_a_compressed_response_is_not_compressed_again(
 ) -> None:
     async with proxied.get(f"{PODS}/a/proxy/compressed") as reply:
         assert await reply.json() == {"a": 1}
+
+
+async def test_a_service_leads_only_to_pods(proxied: aiohttp.ClientSession) -> None:
+    """Otherwise the author of an EndpointSlice could reach all that the API server can."""
+    spec = (await (await proxied.get(f"{PODS}/a")).json())["spec"]
+    port = spec["containers"][0]["ports"][0]["containerPort"]
+    services = "/api/v1/namespaces/default/services"
+    slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
+    await proxied.post(PODS, json=pod("elsewhere"))
+    for name, status in (("a", 418), ("elsewhere", 503), ("missing", 503)):
+        metadata = {"name": name, "labels": {"kubernetes.io/service-name": name}}
+        await proxied.post(services, json={"metadata": metadata, "spec": {"ports": [{"port": 80}]}})
+        endpoints = [{"addresses": ["127.0.0.1"], "targetRef": {"kind": "Pod", "name": name}}]
+        content = {"addressType": "IPv4", "ports": [{"port": port}], "endpoints": endpoints}
+        assert (await proxied.post(slices, json={"metadata": metadata, **content})).status == 201
+        await proxied.get(slices)  # waits for the watch cache
+        assert (await proxied.get(f"{services}/{name}/proxy/")).status == status

@@ -1,13 +1,16 @@
 """Server-side apply over HTTP; who owns what is tested with `kube/patches/managed_fields`."""
 
+import asyncio
 from typing import Any
 
 import pytest
 
+from podling.controlplane.apiserver.storage.interface import GetResult
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, Reply, config_map
+from podling.simulate.memory_storage import MemoryStorage
+from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, Reply, config_map, running_api
 from tests.controlplane.apiserver.custom_resources import definitions
 from tests.controlplane.apiserver.smallest import smallest
 
@@ -166,3 +169,37 @@ async def test_a_bad_scale_is_not_applied(api: Api, query: str, body: Any, statu
 
 async def test_nothing_is_made_by_applying_its_scale(api: Api) -> None:
     assert (await Scaled(api, kinds.DEPLOYMENT).apply("me", replicas=1)).status == 404
+
+
+class YieldingStorage(MemoryStorage):
+    """Lets other requests run between a read and its result, as a real store does."""
+
+    async def get(self, key: bytes) -> GetResult:
+        result = await super().get(key)
+        await asyncio.sleep(0)
+        return result
+
+
+async def test_concurrent_applies_of_a_new_object_all_succeed() -> None:
+    async with running_api(YieldingStorage()) as api:
+        replies = await asyncio.gather(*(apply(api, name, {name: "1"}) for name in "abc"))
+        assert sorted(reply.status for reply in replies) == [200, 200, 201]
+        assert set((await api.get(URL)).json["data"]) == {"a", "b", "c"}
+
+
+async def test_an_apply_with_a_uid_does_not_recreate_a_deleted_object(api: Api) -> None:
+    refused = await api.apply(URL, config_map("a", uid="gone"))
+    assert refused.status == 409
+    assert "uid mismatch: the provided object specified uid gone" in refused.json["message"]
+
+
+async def test_false_as_python_spells_it_does_not_force(api: Api) -> None:
+    await apply(api, "me", {"a": "1"})
+    assert (await apply(api, "you", {"a": "2"}, "&force=False")).status == 409
+
+
+async def test_only_an_apply_can_be_forced(api: Api) -> None:
+    await apply(api, "me", {"a": "1"})
+    refused = await api.patch(f"{URL}?force=true", {"data": {"a": "2"}})
+    assert refused.status == 422
+    assert "force: Forbidden: may not be specified for non-apply patch" in refused.json["message"]
