@@ -300,7 +300,7 @@ class LocalCluster:
         self._check_alive(started)
 
     def _wait_ready(self, cluster: Cluster, deadline: Deadline) -> None:
-        waiting_for, quiet = "", Deadline(QUIET_SECONDS)
+        waiting_for, quiet = "the processes are starting", Deadline(QUIET_SECONDS)
         started: dict[str, StartedProcess] = {}
 
         def ready() -> bool:

@@ -8,14 +8,11 @@ DIRECTORY removed.
 """
 
 import gc
-import importlib
 import logging
 import os
 import shutil
 import socket
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol, cast
 
@@ -25,7 +22,7 @@ from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.launcher import cluster_file, cluster_network, credentials
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
-from podling.launcher.forking import fork_server, process_lock, warm_server
+from podling.launcher.forking import fork_server, preloading, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
@@ -37,8 +34,6 @@ log = logging.getLogger(__name__)
 PROGRAMS = "podling.launcher.programs"
 COLLECT_AFTER = (50_000, 20, 50)
 """Thresholds of the cyclic collector: our objects seldom form cycles, and its passes are pauses."""
-AUTHORITIES = "SSL_CERT_FILE"
-"""Where OpenSSL looks for the system's certificate authorities."""
 
 
 class Program(Protocol):
@@ -63,8 +58,7 @@ class Processes:
         """
         program = _program(self._cluster(), name)
         if f"{PROGRAMS}.{program}" not in sys.modules:
-            with _quick_imports():
-                importlib.import_module(f"{PROGRAMS}.{program}")
+            preloading.preload(f"{PROGRAMS}.{program}")
         return cast(Program, sys.modules[f"{PROGRAMS}.{program}"])
 
     def load_first(self) -> None:
@@ -116,26 +110,6 @@ def _program(cluster: Cluster, name: str) -> str:
         return "server_process"
     cluster.node(name)
     return "node_process"
-
-
-@contextmanager
-def _quick_imports() -> Iterator[None]:
-    """Import with a fifth less work, and leave what was imported to no collector.
-
-    Passes of the collector find nothing then, and would copy every page that forked processes
-    share. aiohttp loads the system's authorities for connections that name none; ours do.
-    """
-    authorities = os.environ.get(AUTHORITIES)
-    os.environ[AUTHORITIES] = os.devnull
-    gc.disable()
-    try:
-        yield
-    finally:
-        gc.freeze()
-        gc.enable()
-        del os.environ[AUTHORITIES]
-        if authorities is not None:
-            os.environ[AUTHORITIES] = authorities
 
 
 def serve(root: Path, descriptors: Descriptors) -> int:

@@ -1,0 +1,73 @@
+"""Imports a program into the fork server, which is most of the time that a new cluster takes."""
+
+import contextlib
+import dataclasses
+import gc
+import importlib
+import importlib.util
+import marshal
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from types import CodeType
+from typing import Any
+
+from podling.launcher.private_files import write_private
+
+AUTHORITIES = "SSL_CERT_FILE"
+"""Where OpenSSL looks for the system's certificate authorities."""
+
+
+def preload(module: str) -> None:
+    """Import it, and leave what was imported to no collector.
+
+    Passes of the collector would find nothing, and copy every page that forked processes share.
+    """
+    cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
+    gc.disable()
+    try:
+        with _without_system_authorities(), cached_dataclasses(cache):
+            importlib.import_module(module)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@contextlib.contextmanager
+def _without_system_authorities() -> Iterator[None]:
+    """aiohttp loads them for connections that name no authority; ours do."""
+    authorities = os.environ.get(AUTHORITIES)
+    os.environ[AUTHORITIES] = os.devnull
+    try:
+        yield
+    finally:
+        del os.environ[AUTHORITIES]
+        if authorities is not None:
+            os.environ[AUTHORITIES] = authorities
+
+
+@contextlib.contextmanager
+def cached_dataclasses(path: Path) -> Iterator[None]:
+    """Keep the byte-code of generated methods in `path`, as Python keeps that of modules.
+
+    `dataclasses` writes each method as text and hands it to `exec`, at every start. The text is the
+    key, so nothing is ever stale; a Python that works differently only loses the gain.
+    """
+    compiled: dict[str, CodeType] = {}
+    with contextlib.suppress(OSError, EOFError, ValueError, TypeError):
+        compiled.update(marshal.loads(path.read_bytes()))
+    known = len(compiled)
+
+    def execute(source: str, *namespaces: Any) -> None:
+        if source not in compiled:
+            compiled[source] = compile(source, "<string>", "exec")
+        exec(compiled[source], *namespaces)  # noqa: S102
+
+    vars(dataclasses)["exec"] = execute
+    try:
+        yield
+    finally:
+        del vars(dataclasses)["exec"]
+    if len(compiled) > known:
+        with contextlib.suppress(OSError):  # the installation may be read-only
+            write_private(path, marshal.dumps(compiled))
