@@ -11,10 +11,14 @@ PRIVILEGED_BELOW = 1024
 HIGH_PORT_OFFSET = 10_000
 
 
+def is_cluster_loopback(address: str) -> bool:
+    """Whether it can be of a cluster in loopback mode; 127.0.0.0/16 is the machine's."""
+    return address.startswith("127.") and not address.startswith("127.0.")
+
+
 def actual_port(address: str, port: int) -> int:
-    """Where `port` of `address` really is. 127.0.0.0/16 is the machine's, and never translated."""
-    in_cluster = address.startswith("127.") and not address.startswith("127.0.")
-    if 0 < port < PRIVILEGED_BELOW and in_cluster and _is_denied(port):
+    """Where `port` of `address` really is."""
+    if 0 < port < PRIVILEGED_BELOW and is_cluster_loopback(address) and _is_denied(port):
         return port + HIGH_PORT_OFFSET
     return port
 

@@ -35,6 +35,13 @@ def guard(
     return Chain("guard", nft.PREROUTING, nft.RAW, rules)
 
 
+def untracked(network: IPv4Network) -> list[Chain]:
+    """Keeps the cluster's inner connections from filling the machine's conntrack table."""
+    rules = [nft.saddr(network) + nft.daddr(network) + nft.notrack()]
+    hooks = {"untracked-in": nft.PREROUTING, "untracked-out": nft.OUTPUT}
+    return [Chain(name, hook, nft.RAW, rules) for name, hook in hooks.items()]
+
+
 def egress(network: IPv4Network) -> Chain:
     """Gives what leaves `network` the machine's address."""
     rules = [

@@ -179,6 +179,7 @@ class Router:
             firewall.guard(network, link),
             firewall.ingress(network, link, self.address),
             firewall.egress(network),
+            *firewall.untracked(network),
         )
         self.host.put_address(link, IPv4Interface(self.host_address))
         self.host.put_route(Route(network, link))  # What is unassigned must not leave the machine.

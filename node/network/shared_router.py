@@ -32,7 +32,8 @@ def acquire(network: IPv4Network, folder: Path) -> Router:
         router = _from_holders(network, folder) or _create(network, folder)
         descriptors = (router.namespace.descriptor, router.table.fileno())
         lines = (f"{each} {os.fstat(each).st_ino}\n" for each in descriptors)
-        (folder / str(os.getpid())).write_text("".join(lines))
+        with contextlib.suppress(OSError):  # A full disk must not keep a process from starting.
+            (folder / str(os.getpid())).write_text("".join(lines))
     return router
 
 
@@ -63,13 +64,20 @@ def _create(network: IPv4Network, folder: Path) -> Router:
 
 
 def _from_holders(network: IPv4Network, folder: Path) -> Router | None:
+    """None if all have ended. Raises OSError rather than have a router in use replaced."""
+    failure = None
     for note in folder.glob("[0-9]*"):
         try:
             namespace, table = _copy_descriptors(note)
-        except (OSError, ValueError):
-            note.unlink()
+        except (OSError, ValueError) as error:
+            if isinstance(error, OSError) and error.errno in (errno.EPERM, errno.EMFILE):
+                failure = error
+            else:
+                note.unlink()
         else:
             return Router(network, Namespace(namespace), socket.socket(fileno=table))
+    if failure is not None and link_name(network) in dict(socket.if_nameindex()).values():
+        raise failure
     return None
 
 

@@ -56,6 +56,11 @@ class ClusterNetwork:
         """Set up the network that the cluster has, unless it is there. Raises LauncherError."""
         if self._router is None:
             self._router = _acquire(self._folder, network)
+            try:
+                if self._router is not None:
+                    preflight.check(self._router)  # A firewall may have come since.
+            except OSError as error:
+                self._say(f"warning: {error.strerror}")
 
     def close(self) -> None:
         if self._router is not None:

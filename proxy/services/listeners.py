@@ -12,7 +12,7 @@ from functools import partial
 from typing import Protocol
 
 from podling.aiokit import addresses
-from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
 from podling.aiokit.relay.relays import Relays, Serving
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
 from podling.proxy.services.routing_table import Frontend, Route, Table
@@ -113,6 +113,9 @@ class Listeners:
     def _source_socket(
         self, frontend: Frontend, balancer: Balancer, kind: int, client: str, endpoint: str
     ) -> socket.socket | None:
+        if is_cluster_loopback(client) and is_cluster_loopback(endpoint):
+            # Otherwise the pod would seem to be 127.0.0.1, which servers trust.
+            return addresses.bind_source(socket.socket(type=kind), client)
         if not balancer.route.local or client == endpoint:
             return None
         found = self._sockets.source_socket(kind, client, endpoint)

@@ -12,7 +12,7 @@ from ipaddress import IPv4Address, IPv4Network
 from podling.node.network.kernel import netlink
 from podling.node.network.kernel.netlink import Message, attribute, nested
 
-PREROUTING, POSTROUTING = 0, 4
+PREROUTING, OUTPUT, POSTROUTING = 0, 3, 4
 RAW, FILTER, SRCNAT = -300, 0, 100
 
 _SUBSYSTEM, _BATCH_BEGIN, _BATCH_END = 10, 16, 17
@@ -91,9 +91,13 @@ def dup_to(gateway: IPv4Address, link: int) -> bytes:
     return load + _expression("dup", _REGISTER, _SECOND_REGISTER)
 
 
+def notrack() -> bytes:
+    return _expression("notrack")
+
+
 def reassemble() -> bytes:
     """`notrack ct state 0`: to mention conntrack has fragments reassembled; nothing is tracked."""
-    return _expression("notrack") + _expression("ct", _REGISTER, 0) + _equals(bytes(4))
+    return notrack() + _expression("ct", _REGISTER, 0) + _equals(bytes(4))
 
 
 def masquerade() -> bytes:

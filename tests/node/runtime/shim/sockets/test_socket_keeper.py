@@ -1,0 +1,50 @@
+"""Redirection of sockets on machines that allow less of it."""
+
+import subprocess
+import sys
+
+from podling.node.kubelet.containers import unsupported_fields
+from podling.node.runtime.cri import levels
+from tests.ports import free_ports
+
+WITHOUT_PIDFD_GETFD = """
+import asyncio, ctypes, ipaddress, os, socket, struct, sys
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.sockets import seccomp, socket_keeper
+
+rows = (0x20, 0, 0, 0), (0x15, 0, 1, 438), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)
+program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *row) for row in rows))
+linux.forbid_new_privileges()
+linux.syscall(seccomp.NUMBERS.seccomp, 1, 0, struct.pack("HP", 4, ctypes.addressof(program)))
+assert socket_keeper.is_possible()
+ours, theirs = socket.socketpair()
+if os.fork() == 0:
+    socket.send_fds(theirs, [b"!"], [seccomp.watch()])
+    port = int(sys.argv[1])
+    server = socket.create_server(("", port))
+    beside = socket.create_server(("::", port), family=socket.AF_INET6)
+    socket.create_connection(("127.0.0.1", port))
+    print(server.getsockname()[0], "nested:", socket_keeper.is_possible())
+    sys.exit()
+
+async def keep():
+    (listener,) = socket.recv_fds(ours, 1, 1)[1]
+    socket_keeper.SocketKeeper(listener, ipaddress.IPv4Address("127.1.70.9"), host_network=False)
+    await asyncio.to_thread(os.wait)
+
+asyncio.run(keep())
+"""
+
+
+def test_it_works_as_in_docker_and_is_known_not_to_below_another_listener() -> None:
+    command = [sys.executable, "-c", WITHOUT_PIDFD_GETFD, str(free_ports(1)[0])]
+    assert subprocess.check_output(command, text=True, timeout=120) == "127.1.70.9 nested: False\n"
+
+
+def test_without_it_and_without_a_namespace_the_port_is_named() -> None:
+    pod = {"spec": {"containers": [{"name": "c", "ports": [{"containerPort": 80}]}]}}
+    found = {"mount_namespace": "root", "uid": "0", "propagation": "shared"}
+    offered = levels.available(found, bridged=True)
+    assert unsupported_fields.ignored(pod, offered["container"]) == []
+    (field,) = unsupported_fields.ignored(pod, offered["sandboxed"])
+    assert field.startswith("containerPort 80 ")
