@@ -1,0 +1,53 @@
+"""`podling runtime`: the container runtime alone, for crictl or any kubelet."""
+
+import sys
+from ipaddress import IPv4Network
+from pathlib import Path
+
+import click
+
+from podling.cli.options import directory
+from podling.launcher.layout import Layout
+from podling.launcher.runtime import runtime_process
+from podling.launcher.runtime.runtime_process import RuntimeOptions
+
+
+def pod_cidr(text: str) -> IPv4Network:
+    """A flag's value; raises ValueError."""
+    network = IPv4Network(text)
+    if not 17 <= network.prefixlen <= 29:
+        raise ValueError(f"{text} is not between /17 and /29")
+    return network
+
+
+@click.command()
+@directory
+@click.option(
+    "--listen",
+    metavar="SOCKET",
+    help="Where to serve CRI: a path or a unix:// URL.  [default: DIR/runtime/cri.sock]",
+)
+@click.option(
+    "--pod-cidr",
+    type=pod_cidr,
+    metavar="CIDR",
+    default="127.1.64.0/24",
+    show_default=True,
+    help="Pod addresses, until a kubelet names others. Outside 127.0.0.0/8, pods get network "
+    "namespaces; that needs root and takes the whole /16 around the range.",
+)
+@click.option(
+    "--registry-mirror",
+    metavar="HOST[:PORT]",
+    default="",
+    help="Pull every image from this registry, without credentials.",
+)
+def runtime(layout: Layout, listen: str | None, pod_cidr: IPv4Network, registry_mirror: str) -> None:
+    """Serve CRI without a cluster, for crictl or a kubelet.
+
+    SIGTERM or Ctrl-C stops its containers, too. They outlive a crash, and the next start adopts
+    them. Images are those of `podling image`.
+    """
+    state = layout.root / "runtime"
+    socket = Path(listen.removeprefix("unix://")).absolute() if listen else state / "cri.sock"
+    sys.exit(runtime_process.run(RuntimeOptions(layout, state, socket, pod_cidr, registry_mirror)))

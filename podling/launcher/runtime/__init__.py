@@ -1,0 +1,1 @@
+"""`podling runtime`: the CRI server and its shim, without a cluster."""

@@ -1,0 +1,51 @@
+"""The CRI server of `podling runtime`."""
+
+import asyncio
+import logging
+import os
+
+from podling.aiokit import components, ids
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.components import Stop
+from podling.launcher.images import ImageTable
+from podling.launcher.runtime.runtime_process import SHIM_SOCKET, RuntimeOptions
+from podling.node.network.address_pool import NetworkError
+from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from podling.node.network.router import Router
+from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
+from podling.node.runtime.cri.shim_client import ShimGone
+from podling.node.runtime.shim.process_files import StateError
+
+log = logging.getLogger(__name__)
+
+
+def run(options: RuntimeOptions, router: Router | None, shim: int) -> int:
+    """`shim` is a pidfd. Returns the exit code."""
+    return components.run_process(_serve(options, router, shim))
+
+
+async def _serve(options: RuntimeOptions, router: Router | None, shim: int) -> int:
+    stop, loop = Stop(), asyncio.get_running_loop()
+
+    def shim_died() -> None:
+        loop.remove_reader(shim)
+        stop.fail("the shim", ShimGone("it has ended"))
+
+    loop.add_reader(shim, shim_died)
+    config = RuntimeConfig(
+        socket_path=options.socket,
+        state_dir=options.state,
+        shim_socket=SHIM_SOCKET,
+        image_store=options.layout.image_store,
+        images=ImageTable(options.layout),
+        environment={"PATH": os.environ.get("PATH", os.defpath)},
+        registry_mirror=options.registry_mirror,
+    )
+    cidrs = [str(options.pod_cidr)]
+    try:
+        network = LoopbackNetwork(cidrs) if router is None else BridgeNetwork(router, cidrs)
+    except NetworkError as error:
+        raise OSError(f"--pod-cidr: {error}") from None
+    server = RuntimeServer(config, network, system_wall_clock, ids.random_uuid, ids.system_rng())
+    log.info("for crictl: export CONTAINER_RUNTIME_ENDPOINT=unix://%s", options.socket)
+    return await components.run([server], stop, expected=(ShimGone, StateError))

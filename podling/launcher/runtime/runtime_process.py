@@ -1,0 +1,94 @@
+"""Starts or finds the shim, and then serves CRI in this process."""
+
+import contextlib
+import errno
+import fcntl
+import importlib
+import os
+import select
+import signal
+import socket
+import struct
+from dataclasses import dataclass
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from podling.aiokit import logs
+from podling.launcher.layout import Layout
+from podling.launcher.programs.shim_process import node_files
+from podling.node.network import shared_router
+from podling.node.network.router import Router
+from podling.node.runtime.shim import leftovers
+from podling.node.runtime.shim.main import ShimConfig, run_shim
+
+SERVER = "podling.launcher.runtime.cri_server"
+"""Imported after the fork: the shim must stay without gRPC."""
+SHIM_SOCKET = Path("shim.sock")
+"""Relative to the state directory, whose path may be too long for a socket."""
+
+
+@dataclass(frozen=True, slots=True)
+class RuntimeOptions:
+    """The flags of `podling runtime`; paths are absolute."""
+
+    layout: Layout
+    state: Path
+    socket: Path
+    pod_cidr: IPv4Network
+    registry_mirror: str
+
+    def router(self) -> Router | None:
+        """None for loopback addresses. It lasts while a process that called this lives."""
+        if self.pod_cidr.is_loopback:
+            return None
+        return shared_router.acquire(self.pod_cidr.supernet(new_prefix=16), self.state / "router")
+
+
+def run(options: RuntimeOptions) -> int:
+    """Serve until a signal comes or the shim dies; returns the exit code. Raises OSError."""
+    logs.configure("runtime")
+    if _listening_process(options.socket):
+        raise OSError(errno.EADDRINUSE, "another runtime serves it", str(options.socket))
+    options.state.mkdir(mode=0o700, parents=True, exist_ok=True)
+    os.chdir(options.state)
+    with open("lock", "w") as lock:
+        try:
+            fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)  # Unlike flock, not the fork's too.
+        except OSError:
+            raise OSError(errno.EBUSY, "another runtime uses it", str(options.state)) from None
+        router = options.router()
+        adopted = _listening_process(SHIM_SOCKET)
+        shim = os.pidfd_open(adopted or _start_shim(options))
+        code = 1
+        try:
+            code = importlib.import_module(SERVER).run(options, router, shim)
+        finally:
+            if not (adopted and code):  # A failed start must not cost running containers.
+                with contextlib.suppress(ProcessLookupError):
+                    signal.pidfd_send_signal(shim, signal.SIGTERM)
+                select.select([shim], [], [])
+                leftovers.kill_leftovers(options.state / "shim")
+    return code
+
+
+def _start_shim(options: RuntimeOptions) -> int:
+    if pid := os.fork():
+        return pid
+    code = 1
+    try:
+        os.setsid()
+        logs.configure("shim")
+        files = node_files(options.layout.root)
+        _router = options.router()
+        code = run_shim(ShimConfig(options.state / "shim", SHIM_SOCKET, node_files=files))
+    finally:
+        os._exit(code)
+
+
+def _listening_process(path: Path) -> int:
+    """The pid of what serves this socket; 0: nothing does."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        if connection.connect_ex(str(path)):
+            return 0
+        credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+    return int(struct.unpack("3i", credentials)[0])
