@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Collection
 from concurrent.futures import Executor
+from dataclasses import replace
 from typing import Final
 
 import aiohttp
@@ -21,8 +22,14 @@ PARALLEL: Final = 3
 class Puller:
     """Pulls into one store."""
 
-    def __init__(self, store: ImageStore, executor: Executor, timeout: float = 60.0) -> None:
-        """`executor` unpacks layers, which takes seconds. `timeout`: seconds without a byte."""
+    def __init__(
+        self, store: ImageStore, executor: Executor, timeout: float = 60.0, mirror: str = ""
+    ) -> None:
+        """`executor` unpacks layers, which takes seconds. `timeout`: seconds without a byte.
+
+        `mirror`: a registry (host and port) that is asked in place of every other.
+        """
+        self._mirror = mirror
         self._store = store
         self._executor = executor
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=10.0, sock_read=timeout)
@@ -33,11 +40,18 @@ class Puller:
         loop = asyncio.get_running_loop()
         with self._store.fetching():
             async with aiohttp.ClientSession(timeout=self._timeout, trust_env=True) as session:
-                registry = Registry(session, reference, credentials)
+                registry = self._registry(session, reference, credentials)
                 manifest = await self._manifest(registry, reference)
                 content = descriptors.manifest(self._store.blob(manifest.digest).read_bytes())
                 await self._download_all(registry, {content.config, *content.layers})
             return await loop.run_in_executor(self._executor, self._store.name, reference, manifest)
+
+    def _registry(
+        self, session: aiohttp.ClientSession, reference: Reference, credentials: Credentials
+    ) -> Registry:
+        if self._mirror:  # The credentials are for another host.
+            return Registry(session, replace(reference, registry=self._mirror), Credentials())
+        return Registry(session, reference, credentials)
 
     async def _manifest(self, registry: Registry, reference: Reference) -> Descriptor:
         """That of this machine's platform, which is in the store then."""

@@ -60,6 +60,8 @@ class KubeletConfig:
     hidden_directory: Path | None = None
     """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
     eviction: EvictionPolicy = field(default_factory=EvictionPolicy)
+    unsafe_sysctls: tuple[str, ...] = ()
+    """Names, or patterns such as `net.*`, that pods may set besides the safe ones."""
     max_pods: int = 110
     pod_pids_limit: int = 4096
     """Processes and threads of one pod; -1, upstream's default: no limit."""

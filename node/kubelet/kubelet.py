@@ -368,7 +368,9 @@ class Kubelet:
             certificates=lambda: PodCertificates(
                 self._client, self._clock, self._rng, self._config.node_name
             ),
-            admissions=Admissions(self._client, self._own_node, self._config.node_name),
+            admissions=Admissions(
+                self._client, self._own_node, self._config.node_name, self._config.unsafe_sysctls
+            ),
             service_variables=self._service_variables,
             recorder=self._recorder,
             facts=self._facts,

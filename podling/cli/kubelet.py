@@ -17,6 +17,7 @@ from podling.launcher.layout import Layout
 
 PROCESS = "podling.launcher.kubelet.kubelet_process"
 FIELDS = {
+    "allowedUnsafeSysctls": "allowed_unsafe_sysctls",
     "cgroupDriver": "cgroup_driver",
     "clusterDNS": "cluster_dns",
     "clusterDomain": "cluster_domain",
@@ -114,6 +115,7 @@ def _as_flag(value: object) -> str:
 @click.option("--cluster-dns", default="", help="Addresses; without any, pods use --resolv-conf.")
 @click.option("--cluster-domain", default="cluster.local")
 @click.option("--resolv-conf", default="/etc/resolv.conf")
+@click.option("--allowed-unsafe-sysctls", default="", help="Such as kernel.msg*,net.core.*")
 @click.option("--max-pods", default=110, type=click.IntRange(1))
 @click.option("--pod-max-pids", default=4096, type=click.IntRange(-1), help="-1: no limit.")
 @click.option("--container-log-max-size", default="10Mi", type=size)

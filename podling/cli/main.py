@@ -33,6 +33,7 @@ COMMANDS = {
     "store": "podling.cli.store:store",
     "apiserver": "podling.cli.apiserver:apiserver",
     "kubelet": "podling.cli.kubelet:kubelet",
+    "runtime": "podling.cli.runtime:runtime",
     "simulate": "podling.cli.simulate:simulate",
 }
 

@@ -42,7 +42,10 @@ def pod_cidr(text: str) -> IPv4Network:
     default="",
     help="Pull every image from this registry, without credentials.",
 )
-def runtime(layout: Layout, listen: str | None, pod_cidr: IPv4Network, registry_mirror: str) -> None:
+@click.pass_obj
+def runtime(
+    layout: Layout, listen: str | None, pod_cidr: IPv4Network, registry_mirror: str
+) -> None:
     """Serve CRI without a cluster, for crictl or a kubelet.
 
     SIGTERM or Ctrl-C stops its containers, too. They outlive a crash, and the next start adopts

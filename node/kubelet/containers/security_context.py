@@ -6,7 +6,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
-from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning import pod_spec, sysctls
 
 
 def effective(pod: Object, spec: Object) -> Object:
@@ -20,8 +20,7 @@ def apply_to_sandbox(pod: Object, linux: cri.LinuxPodSandboxConfig) -> None:
     linux.security_context.privileged = any(
         effective(pod, spec).get("privileged") for spec in pod_spec.all_containers(pod)
     )
-    for sysctl in effective(pod, {}).get("sysctls") or ():
-        linux.sysctls[pod_spec.sysctl_name(sysctl)] = sysctl["value"]
+    linux.sysctls.update(sysctls.of(pod))
 
 
 def apply_to_container(

@@ -144,9 +144,3 @@ def port_number(spec: Object, port: int | str) -> int:
     if port.isdecimal():
         return int(port)
     raise ValueError(f'container "{spec["name"]}" has no port named "{port}"')
-
-
-def sysctl_name(sysctl: Object) -> str:
-    """With dots as separators: `net/ipv4/conf/eth0.1` is `net.ipv4.conf.eth0/1` (sysctl.d(5))."""
-    name: str = sysctl["name"]
-    return name.translate(str.maketrans("./", "/.")) if "/" in name.partition(".")[0] else name

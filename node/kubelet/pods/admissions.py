@@ -1,5 +1,6 @@
 """The pods that this node has taken, and whether it takes one more."""
 
+from collections.abc import Sequence
 from functools import partial
 
 from podling.aiokit.shared_reads import SharedReads
@@ -8,18 +9,21 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import admission, resize
+from podling.node.kubelet.planning import admission, resize, sysctls
 from podling.node.kubelet.planning.admission import Rejection
 
 
 class Admissions:
     """What a pod takes of the node is its own from `admit`, or `keep`, until `release`."""
 
-    def __init__(self, client: Client, node: Informer, node_name: str) -> None:
+    def __init__(
+        self, client: Client, node: Informer, node_name: str, unsafe_sysctls: Sequence[str] = ()
+    ) -> None:
         """`node`: the informer of this node alone."""
         self._client = client
         self._node = node
         self._classes = SharedReads[str, Object](partial(client.get, kinds.RUNTIME_CLASS))
+        self._unsafe_sysctls = unsafe_sysctls
         self._name = node_name
         self._reserved = admission.Reservations()
         self._allocations: dict[str, resize.Allocation] = {}
@@ -32,6 +36,8 @@ class Admissions:
 
     async def admit(self, pod: Object) -> Rejection | None:
         """Take the pod, or say why not. Raises the client's errors."""
+        if text := sysctls.forbidden(pod, self._unsafe_sysctls):
+            return Rejection("SysctlForbidden", text)
         if self.refusal is not None:
             return self.refusal
         node = self._node.get(self._name)

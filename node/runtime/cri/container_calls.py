@@ -160,7 +160,7 @@ class ContainerCalls:
         found = []
         for record in self._table.containers(wanted.pod_sandbox_id):
             item = statuses.container(record, self._table.process(record.id))
-            if wanted.id not in ("", record.id):
+            if not record.id.startswith(wanted.id):
                 continue
             if wanted.HasField("state") and wanted.state.state != item.state:
                 continue
@@ -200,7 +200,8 @@ class ContainerCalls:
 
     async def ExecSync(self, request: cri.ExecSyncRequest) -> cri.ExecSyncResponse:
         """Cancelling this ends the command."""
-        result = await _launched(self._shim.exec(request.container_id, self._exec_spec(request)))
+        record = self._table.container(request.container_id)
+        result = await _launched(self._shim.exec(record.id, self._exec_spec(request)))
         if result.timed_out:
             raise CriError(
                 "deadline_exceeded", f"command {request.cmd[0]!r} timed out ({request.timeout} s)"
@@ -211,11 +212,11 @@ class ContainerCalls:
 
     async def Exec(self, request: cri.ExecRequest) -> cri.ExecResponse:
         """The command starts when a client connects to the URL, and ends when it disconnects."""
-        spec = self._exec_spec(request)
+        record, spec = self._table.container(request.container_id), self._exec_spec(request)
 
         async def execute(stdin: int, stdout: int, stderr: int) -> int:
             try:
-                return await self._shim.exec_on(request.container_id, spec, stdin, stdout, stderr)
+                return await self._shim.exec_on(record.id, spec, stdin, stdout, stderr)
             except (ShimError, ShimGone) as error:
                 raise CommandError(str(error)) from None
 

@@ -54,11 +54,11 @@ class PodTable:
         return list(self._sandboxes.values())
 
     def find_sandbox(self, sandbox_id: str) -> SandboxRecord | None:
-        return self._sandboxes.get(sandbox_id)
+        return self._sandboxes.get(_completed(sandbox_id, self._sandboxes))
 
     def sandbox(self, sandbox_id: str) -> SandboxRecord:
         """Raises CriError `not_found`."""
-        found = self._sandboxes.get(sandbox_id)
+        found = self.find_sandbox(sandbox_id)
         if found is None:
             raise CriError("not_found", f"pod sandbox {sandbox_id} not found")
         return found
@@ -66,10 +66,11 @@ class PodTable:
     def containers(self, sandbox_id: str = "") -> list[ContainerRecord]:
         """Those of one sandbox, or all."""
         if sandbox_id:
-            return list(self._containers.get(sandbox_id, {}).values())
+            return list(self._containers.get(_completed(sandbox_id, self._sandboxes), {}).values())
         return [record for held in self._containers.values() for record in held.values()]
 
     def find_container(self, container_id: str) -> ContainerRecord | None:
+        container_id = _completed(container_id, self._sandbox_of)
         return self._containers.get(self._sandbox_of.get(container_id, ""), {}).get(container_id)
 
     def container(self, container_id: str) -> ContainerRecord:
@@ -181,3 +182,11 @@ class PodTable:
                 containers_statuses=[self.status(record) for record in self.containers(sandbox.id)],
             )
         )
+
+
+def _completed(prefix: str, ids: Collection[str]) -> str:
+    """The one id that begins with `prefix`, as crictl abbreviates them; otherwise `prefix`."""
+    if not prefix or prefix in ids:
+        return prefix
+    matches = [each for each in ids if each.startswith(prefix)]
+    return matches[0] if len(matches) == 1 else prefix

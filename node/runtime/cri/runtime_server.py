@@ -60,6 +60,8 @@ class RuntimeConfig:
     """Image names, with or without tag, to commands of this node with their arguments."""
     environment: Mapping[str, str] = field(default_factory=dict)
     """What every container has, such as `PATH`; its own variables win."""
+    registry_mirror: str = ""
+    """Host and port of a registry from which all images are pulled."""
     shim_timeout: float = 5.0
     """Seconds to wait for the shim when starting."""
 
@@ -131,7 +133,7 @@ class RuntimeServer:
         images = ContainerImages(
             ImageTable(self._config.images),
             store,
-            Puller(store, remover),
+            Puller(store, remover, mirror=self._config.registry_mirror),
             self._gives_own_roots,
             {**DEFAULT_ENVIRONMENT, **self._config.environment}["PATH"],
         )

@@ -138,7 +138,7 @@ class SandboxCalls:
         found = []
         for record in self._table.sandboxes():
             item = statuses.sandbox(record)
-            if wanted.id not in ("", record.id):
+            if not record.id.startswith(wanted.id):
                 continue
             if wanted.HasField("state") and wanted.state.state != item.state:
                 continue

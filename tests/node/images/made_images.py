@@ -17,7 +17,7 @@ from podling.node.images import descriptors
 Entry = bytes | tarfile.TarInfo
 
 
-def layer(files: Mapping[str, Entry | None]) -> bytes:
+def layer(files: Mapping[str, Entry | None], mode: int = 0o755) -> bytes:
     """A tar archive: bytes make a file, None makes a folder, a TarInfo itself."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as archive:
@@ -26,7 +26,7 @@ def layer(files: Mapping[str, Entry | None]) -> bytes:
                 archive.addfile(content)
                 continue
             entry = tarfile.TarInfo(name)
-            entry.mode = 0o755
+            entry.mode = mode
             if content is None:
                 entry.type = tarfile.DIRTYPE
             else:
@@ -93,7 +93,7 @@ def index(images: Mapping[str, MadeImage]) -> bytes:
     return json.dumps(document).encode()
 
 
-def programs(*names: str) -> bytes:
+def programs(*names: str, mode: int = 0o755) -> bytes:
     """A layer with programs of this machine in /bin, and the libraries that they load."""
     files: dict[str, Entry | None] = {"tmp": None}
     for name in names:
@@ -101,7 +101,7 @@ def programs(*names: str) -> bytes:
         assert path is not None, f"this machine has no {name}"
         files[f"bin/{name}"] = Path(path).read_bytes()
         files |= _libraries(path)
-    return layer(files)
+    return layer(files, mode)
 
 
 def copies(*paths: str) -> bytes:
