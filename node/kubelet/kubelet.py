@@ -51,6 +51,7 @@ from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.pods.pod_workers import PodWorkers
 from podling.node.kubelet.pods.static_pods import ManifestDirectory, MirrorPods
 from podling.node.kubelet.pods.status_manager import StatusManager
+from podling.node.kubelet.pods.user_namespaces import UserNamespaces
 from podling.node.kubelet.probes.prober import Prober
 from podling.node.kubelet.registration import machine, node_object
 from podling.node.kubelet.registration.node_lease import NodeLease
@@ -368,6 +369,7 @@ class Kubelet:
             certificates=lambda: PodCertificates(
                 self._client, self._clock, self._rng, self._config.node_name
             ),
+            user_namespaces=UserNamespaces(self._config.root_directory),
             admissions=Admissions(
                 self._client, self._own_node, self._config.node_name, self._config.unsafe_sysctls
             ),

@@ -38,8 +38,11 @@ class NodeFacts:
     def lacking(self, handler: str) -> Collection[str]:
         """The features that pods of this runtime handler do not have."""
         levels: dict[str, list[str]] = self.capabilities.get("levels", {})
-        # This kubelet allocates no id ranges, whatever the runtime could do with them.
-        return {*levels.get(handler or self.default_level, ()), Feature.USER_NAMESPACE}
+        if levels:
+            return levels.get(handler or self.default_level, ())
+        # An older runtime would silently ignore the request for one.
+        features = {each["name"]: each["features"] for each in self.runtime_handlers}
+        return () if features.get(handler, {}).get("userNamespaces") else [Feature.USER_NAMESPACE]
 
     def mounts_files_at(self, handler: str) -> bool:
         """As `mounts_files`, for the pods of one runtime handler."""

@@ -23,6 +23,7 @@ from podling.node.kubelet.planning import pod_spec, pod_status
 from podling.node.kubelet.planning.pod_plan import Start
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.start_failures import PULL_ERROR
+from podling.node.kubelet.pods import user_namespaces
 from podling.node.kubelet.pods.image_puller import ImagePullError
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.probes.prober import Target
@@ -122,6 +123,7 @@ class ContainerStart:
             config.mounts.extend(tools.messages.mount(pod, spec, attempt))
             config.mounts.extend(tools.volumes.hosts_mount(pod, spec, hosts))
             config.devices.extend(tools.volumes.devices(pod, spec))
+        user_namespaces.apply_to_container(self._sandbox_config, config)
         context = config.linux.security_context
         security_context.complete(context, image, tools.facts.seccomp_directory)
         # An ephemeral container sees the processes of the container that it is to debug.

@@ -21,6 +21,7 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_view import Waiting
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
+from podling.node.kubelet.pods.user_namespaces import UserNamespaces
 from podling.node.kubelet.probes.prober import Prober
 from podling.node.kubelet.volumes.claimed_volumes import ClaimedVolumes
 from podling.node.kubelet.volumes.object_source import ObjectSource
@@ -64,6 +65,7 @@ class NodeTools:
     facts: NodeFacts
     clock: WallClock
     logs: LogDirectory
+    user_namespaces: UserNamespaces
 
     def event(
         self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""
@@ -77,6 +79,8 @@ class NodeTools:
         config = container_config.sandbox(pod, attempt, logs, self.facts.dns)
         config.linux.resources.CopyFrom(linux_resources.of_sandbox(pod, self.facts))
         config.linux.cgroup_parent = self.facts.cgroup_parent
+        if not self.facts.hollow:
+            self.user_namespaces.apply_to_sandbox(pod, config)
         return config
 
     def mountable(self, pod: Object, handler: str = "") -> Object:

@@ -35,7 +35,7 @@ def process_spec(
         cwd=working_folder(record, sandbox, folder),
         log_path=record.log_path,
         sandbox=sandbox.id if sandbox.isolated else "",
-        root=isolation.root(record, folder),
+        root=isolation.root(record, sandbox, folder),
         binds=isolation.binds(record, sandbox, folder),
         pids=isolation.pids(record.config, sandbox),
         pid_target=security.namespace_options.target_id,

@@ -2,11 +2,12 @@
 
 import re
 from collections.abc import Collection
+from dataclasses import replace
 from pathlib import PurePath
 from typing import Final
 
 from podling.node.cripb import api_pb2 as cri
-from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS, sysctl_feature
+from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS, Feature, sysctl_feature
 from podling.node.runtime.cri import pod_files
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
@@ -25,11 +26,17 @@ _PROPAGATION: Final[dict[int, Propagation]] = {
 _PIDS: Final[dict[int, Pids]] = {cri.POD: "pod", cri.CONTAINER: "container", cri.NODE: "node"}
 
 
-def check_sandbox(config: cri.PodSandboxConfig) -> None:
+def check_sandbox(config: cri.PodSandboxConfig, lacking: Collection[str]) -> None:
     """Raises CriError if it would change the node, or get less isolation than it requests."""
     options = config.linux.security_context.namespace_options
-    if options.HasField("userns_options") and options.userns_options.mode != cri.NODE:
-        raise CriError("invalid_argument", "user namespaces with id mappings are not supported")
+    users = options.userns_options
+    if options.HasField("userns_options") and users.mode != cri.NODE:
+        if Feature.USER_NAMESPACE in lacking:
+            raise CriError("invalid_argument", "a user namespace (hostUsers: false) needs root")
+        starts = [[each.container_id for each in ids] for ids in (users.uids, users.gids)]
+        if users.mode != cri.POD or starts != [[0], [0]] or not _mapped_ids(users):
+            text = "a user namespace needs mode POD, and one range from 0 for users and for groups"
+            raise CriError("invalid_argument", text)
     for name in config.linux.sysctls:
         of_ipc = _IPC_SYSCTL.fullmatch(name) and options.ipc != cri.NODE
         of_network = _NET_SYSCTL.fullmatch(name) and options.network != cri.NODE
@@ -72,9 +79,18 @@ def sandbox_spec(
         for name, value in config.linux.sysctls.items()
         if sysctl_feature(name) not in lacking and (network or _IPC_SYSCTL.fullmatch(name))
     }
-    return SandboxSpec(
+    spec = SandboxSpec(
         config.hostname, network, options.ipc == cri.NODE, options.pid == cri.POD, sysctls
     )
+    users = options.userns_options
+    if users.mode == cri.POD and (count := _mapped_ids(users)):
+        uid, gid = users.uids[0].host_id, users.gids[0].host_id
+        return replace(spec, mapped_ids=count, host_uid=uid, host_gid=gid)
+    return spec
+
+
+def _mapped_ids(users: cri.UserNamespace) -> int:
+    return min((each.length for each in (*users.uids, *users.gids)), default=0)
 
 
 def pids(config: cri.ContainerConfig, sandbox: SandboxRecord) -> Pids:
@@ -88,18 +104,22 @@ def pids(config: cri.ContainerConfig, sandbox: SandboxRecord) -> Pids:
     return _PIDS.get(of_pod.pid if own.pid == cri.POD else own.pid, "container")
 
 
-def root(record: ContainerRecord, folder: PurePath) -> Root:
+def root(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> Root:
     """`folder` is the sandbox's."""
     security = record.config.linux.security_context
     privileged = security.privileged
+    users = sandbox.config.linux.security_context.namespace_options.userns_options
+    # `procMount: Unmasked` sends no paths, and requires a user namespace. crictl sends none either.
+    own_users = users.mode == cri.POD and _mapped_ids(users)
+    masked, read_only = ((), ()) if own_users else (MASKED_PATHS, READ_ONLY_PATHS)
     return Root(
         changes=str(folder / f"changes-{record.id}"),
         layers=record.image.layers if record.image else (),
         home="" if record.image else HOME,
         read_only=security.readonly_rootfs,
         privileged=privileged,
-        masked_paths=() if privileged else tuple(security.masked_paths or MASKED_PATHS),
-        read_only_paths=() if privileged else tuple(security.readonly_paths or READ_ONLY_PATHS),
+        masked_paths=() if privileged else tuple(security.masked_paths or masked),
+        read_only_paths=() if privileged else tuple(security.readonly_paths or read_only),
     )
 
 

@@ -33,7 +33,7 @@ def _lacking(level: str, capabilities: Mapping[str, str], bridged: bool) -> list
         Feature.NETWORK_NAMESPACE: own_network,
         Feature.OWN_PORTS: own_network or bool(capabilities.get("redirects_sockets")),
         Feature.SCTP: False,
-        Feature.USER_NAMESPACE: False,
+        Feature.USER_NAMESPACE: administrator and namespaces,
         Feature.CPU_LIMITS: "cpu" in capabilities.get("cgroup_controllers", ""),
         Feature.MEMORY_LIMITS: "memory" in capabilities.get("cgroup_controllers", ""),
         Feature.SECCOMP: seccomp_profiles.is_supported(),

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from importlib import metadata
 
 from podling.node.cripb import api_pb2 as cri
-from podling.node.isolation_levels import PROCESS, default_level
+from podling.node.isolation_levels import Feature, default_level
 from podling.node.network.address_pool import NetworkError
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import levels
@@ -37,7 +37,7 @@ class NodeCalls:
         offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
         response = cri.StatusResponse(
             runtime_handlers=[
-                _handler(name, name or default_level(offered)) for name in ("", *offered)
+                _handler(name, offered[name or default_level(offered)]) for name in ("", *offered)
             ],
             features=cri.RuntimeFeatures(supplemental_groups_policy=True),
         )
@@ -70,8 +70,11 @@ class NodeCalls:
         return cri.UpdateRuntimeConfigResponse()
 
 
-def _handler(name: str, level: str) -> cri.RuntimeHandler:
-    features = cri.RuntimeHandlerFeatures(recursive_read_only_mounts=level != PROCESS)
+def _handler(name: str, lacking: list[Feature]) -> cri.RuntimeHandler:
+    features = cri.RuntimeHandlerFeatures(
+        recursive_read_only_mounts=Feature.NAMESPACES not in lacking,
+        user_namespaces=Feature.USER_NAMESPACE not in lacking,
+    )
     return cri.RuntimeHandler(name=name, features=features)
 
 

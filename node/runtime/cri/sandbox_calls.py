@@ -77,7 +77,6 @@ class SandboxCalls:
 
     async def RunPodSandbox(self, request: cri.RunPodSandboxRequest) -> cri.RunPodSandboxResponse:
         self._check(request)
-        isolation.check_sandbox(request.config)
         record = SandboxRecord(
             id=self._ids().replace("-", ""),
             config=request.config,
@@ -86,6 +85,8 @@ class SandboxCalls:
             handler=request.runtime_handler,
             level=self._level(request.runtime_handler),
         )
+        offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
+        isolation.check_sandbox(request.config, offered[record.level])
         try:
             await self._create(record)
             self._check(request)  # Again: the same request may have overtaken this one.

@@ -134,11 +134,12 @@ def _become(
 
 
 def _isolate(plan: ChildPlan) -> None:
+    user = (plan.spec.user or 0) + (plan.namespaces.sandbox.spec.host_uid if plan.namespaces else 0)
     for number, fd in enumerate((plan.stdin, plan.stdout, plan.stderr)):
         os.dup2(fd, number)
         own = plan.spec.terminal or stat.S_ISFIFO(os.fstat(fd).st_mode)
-        if own and plan.spec.user and os.getuid() == 0:
-            os.fchown(fd, plan.spec.user, -1)  # So that it can open /dev/stdout.
+        if own and user and os.getuid() == 0:
+            os.fchown(fd, user, -1)  # So that it can open /dev/stdout.
     if plan.spec.terminal:
         fcntl.ioctl(0, termios.TIOCSCTTY, 0)
     if plan.namespaces is not None:

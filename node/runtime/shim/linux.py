@@ -16,6 +16,7 @@ PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
 PR_SET_SECCOMP = 22
 PR_CAPBSET_DROP = 24
+PR_SET_SECUREBITS = 28
 PR_SET_NO_NEW_PRIVS = 38
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -41,6 +42,8 @@ MNT_DETACH = 2
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = -100, 0x1000, 0x8000
 _OPEN_TREE_CLONE = 1
 _MOVE_MOUNT_F_EMPTY_PATH, _MOVE_MOUNT_T_SYMLINKS = 0x4, 0x10
+_MOUNT_ATTR_IDMAP = 0x100000
+_SECBIT_NO_SETUID_FIXUP = 4
 _SECCOMP_MODE_FILTER = 2
 _CAPABILITY_VERSION_3 = 0x20080522
 
@@ -91,6 +94,13 @@ def remove_capabilities(numbers: Iterable[int]) -> None:
         sets[first + 1] &= ~removed
         sets[first + 2] = 0
     _check(_libc.capset(header, sets), "capset")
+
+
+def create_files_as(user: int, group: int) -> None:
+    """Change the owner of new files, and keep all capabilities."""
+    _check(_libc.prctl(PR_SET_SECUREBITS, _SECBIT_NO_SETUID_FIXUP, 0, 0, 0), "prctl")
+    _libc.setfsgid(group)
+    _libc.setfsuid(user)
 
 
 def forbid_tracing() -> None:
@@ -194,11 +204,18 @@ def set_propagation(tree: int, propagation: int) -> None:
     _set_mount_attributes(tree, _AT_RECURSIVE, 0, propagation)
 
 
-def _set_mount_attributes(tree: int, flags: int, attributes: int, propagation: int) -> None:
-    packed = struct.pack("4Q", attributes, 0, propagation, 0)
+def set_id_map(tree: int, user_namespace: int) -> None:
+    """Make files of a detached tree have, in that namespace, the owners that they have on disk."""
+    _set_mount_attributes(tree, _AT_RECURSIVE, _MOUNT_ATTR_IDMAP, 0, user_namespace)
+
+
+def _set_mount_attributes(
+    tree: int, flags: int, attributes: int, propagation: int, user_namespace: int = 0
+) -> None:
+    packed = struct.pack("4Q", attributes, 0, propagation, user_namespace)
     size = ctypes.c_size_t(len(packed))
     result = _libc.syscall(_MOUNT_SETATTR, tree, b"", flags | _AT_EMPTY_PATH, packed, size)
-    _check(result, "mount_setattr (Linux 5.12)")
+    _check(result, "id-mapped mount" if user_namespace else "mount_setattr (Linux 5.12)")
 
 
 def detach(target: str) -> None:

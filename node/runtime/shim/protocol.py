@@ -87,6 +87,11 @@ class SandboxSpec:
     """It has a PID namespace for containers to join."""
     sysctls: dict[str, str] = field(default_factory=dict)
     """Only such as belong to its own namespaces: others would change the node."""
+    mapped_ids: int = 0
+    """If not 0, it has a user namespace with this many users and groups; that needs root."""
+    host_uid: int = 0
+    host_gid: int = 0
+    """What user and group 0 of that namespace are on the node."""
 
 
 @dataclass(frozen=True, slots=True)

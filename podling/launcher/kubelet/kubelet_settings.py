@@ -110,6 +110,7 @@ def _config(flags: Flags, server: str) -> KubeletConfig:
         resolv_conf=flags["resolv_conf"],
         labels=_labels(flags["node_labels"]),
         provider_id=flags["provider_id"],
+        unsafe_sysctls=tuple(flags["allowed_unsafe_sysctls"].split(",")),
         max_pods=flags["max_pods"],
         pod_pids_limit=flags["pod_max_pids"],
         log_rotation=LogPolicy(

@@ -35,7 +35,8 @@ class Namespaces:
 
         A process cannot change its own PID namespace, only that of its children.
         """
-        shared = self.sandbox.paths("net", "user", "ipc", "uts")
+        user = ["user"] if self.sandbox.rootless else []
+        shared = self.sandbox.paths("net", *user, "ipc", "uts")
         linux.join_namespaces([*shared, *self._pid_namespace()])
         own_pids = linux.CLONE_NEWPID if self.spec.pids == "container" else 0
         return linux.fork_sibling(0 if self.container else linux.CLONE_NEWNS | own_pids)
@@ -46,9 +47,11 @@ class Namespaces:
         if self.container:
             names = ("mnt", "user") if ids else ("mnt",)
             linux.join_namespaces([f"/proc/{self.container}/ns/{name}" for name in names])
-            return
-        root_filesystem.enter(self.spec, self.sandbox, self.node)
-        if ids:
+        else:
+            root_filesystem.enter(self.spec, self.sandbox, self.node)
+        if self.sandbox.spec.mapped_ids:
+            user_namespaces.enter_as_root(self.sandbox.namespaces["user"])
+        elif ids and not self.container:
             user_namespaces.enter_as(*ids)
 
     def _pid_namespace(self) -> tuple[str, ...]:

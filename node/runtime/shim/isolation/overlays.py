@@ -14,6 +14,7 @@ from typing import Final
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.isolation import mount_plan
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles, NodeTree, Step
+from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import ProcessSpec
 
 WRITABLE: Final = ("/var/cache", "/var/lib", "/var/log", "/var/tmp")
@@ -23,10 +24,10 @@ WRITABLE: Final = ("/var/cache", "/var/lib", "/var/log", "/var/tmp")
 class Overlays:
     """Those of one container, with their upper layers in `spec.root.changes`."""
 
-    def __init__(self, spec: ProcessSpec, *, in_user_namespace: bool) -> None:
+    def __init__(self, spec: ProcessSpec, sandbox: Sandbox) -> None:
         self._spec = spec
         self._changes = spec.root.changes
-        self._in_user_namespace = in_user_namespace
+        self._sandbox = sandbox
         self.root = f"{self._changes}/root"
         self.writable: list[int] = []
         """Descriptors of the mounts that a read-only root file system has to close."""
@@ -34,6 +35,10 @@ class Overlays:
     def mount(self, node: NodeFiles) -> None:
         """Mount everything at `root`."""
         os.makedirs(self._changes, mode=0o700, exist_ok=True)
+        if self._sandbox.spec.mapped_ids and self._spec.root.layers:
+            # Not so the node's own files: to them, the pod's root is an ordinary user.
+            store = os.path.dirname(self._spec.root.layers[0])
+            linux.attach_tree(self._sandbox.clone_tree(store), store)
         try:
             self._mount(node)
         except OSError as error:
@@ -50,7 +55,7 @@ class Overlays:
             self._overlay(_lower_layers(layers), self._new_layer(layers[0]), self.root)
             return
         programs = mount_plan.programs_in_tmp(self._spec, os.path.exists)
-        tree = NodeTree(process_table.mounts(), _kind, _entries, self._in_user_namespace)
+        tree = NodeTree(process_table.mounts(), _kind, _entries, self._sandbox.rootless)
         steps = mount_plan.plan(tree, replace(node, shown=(*node.shown, *programs)))
         needed = self._needed_directories() if os.getuid() else ()
         places = {path: mount_plan.nearest(steps, path) for path in needed}
@@ -92,7 +97,7 @@ class Overlays:
         os.mkdir(work)
         # Without `volatile` the end of each container would sync the node's whole disk.
         options = f"lowerdir={lower},upperdir={_escaped(upper)},workdir={_escaped(work)},volatile"
-        options += ",userxattr" if self._in_user_namespace else ",index=off"
+        options += ",userxattr" if self._sandbox.rootless else ",index=off"
         linux.mount("overlay", target, "overlay", linux.MS_NODEV, options)
         self.writable.append(os.open(target, os.O_PATH))
         if os.getuid():  # The kernel leaves them with mode 0, and `rm -r` would fail.
@@ -132,7 +137,7 @@ def _make_like(path: str, original: str) -> None:
     with contextlib.suppress(FileNotFoundError):
         status = os.stat(original)
         os.chmod(path, stat.S_IMODE(status.st_mode) | stat.S_IRWXU)
-        if os.getuid() == 0:
+        if os.stat(path).st_uid == 0:
             with contextlib.suppress(OSError):  # The owner has no id in this user namespace.
                 os.chown(path, status.st_uid, status.st_gid)
 

@@ -37,10 +37,12 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     Raises OSError naming the call.
     """
     os.umask(0o022)
+    if sandbox.spec.mapped_ids:
+        linux.create_files_as(sandbox.spec.host_uid, sandbox.spec.host_gid)
     # Before the next line: a bidirectional volume has to remain a peer of the node's mount.
-    volumes = [_node_volume(bind, spec, node) for bind in spec.binds if not bind.layers]
+    volumes = [_node_volume(bind, spec, sandbox, node) for bind in spec.binds if not bind.layers]
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
-    layers = overlays.Overlays(spec, in_user_namespace="user" in sandbox.namespaces)
+    layers = overlays.Overlays(spec, sandbox)
     layers.mount(node)
     for number, bind in enumerate(spec.binds):
         if bind.layers:
@@ -52,7 +54,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     for directory in filter(None, (spec.root.home, spec.cwd)):
         os.makedirs(os.path.realpath(directory), exist_ok=True)
     if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
-        os.chown(spec.root.home, spec.user, -1)
+        os.chown(spec.root.home, sandbox.spec.host_uid + spec.user, -1)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
     for path in spec.root.masked_paths:
@@ -61,11 +63,11 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
         linux.set_read_only(mount, recursive=False)
 
 
-def _node_volume(bind: Bind, spec: ProcessSpec, node: NodeFiles) -> _Volume:
+def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> _Volume:
     if not os.path.exists(bind.source):
         raise _cannot_mount(bind, "it does not exist")
     bind = replace(bind, source=os.path.realpath(bind.source))
-    tree = linux.clone_tree(bind.source)
+    tree = sandbox.clone_tree(bind.source)
     linux.set_propagation(tree, _PROPAGATION[bind.propagation])
     if bind.read_only:
         linux.set_read_only(tree, recursive=bind.recursive_read_only)

@@ -34,6 +34,18 @@ class Sandbox:
     init: socket.socket | None
     """The input of the PID namespace's init, which exits when this is closed."""
 
+    @property
+    def rootless(self) -> bool:
+        """Its user namespace stands in for the node's missing privileges, and is entered first."""
+        return "user" in self.namespaces and not self.spec.mapped_ids
+
+    def clone_tree(self, path: str) -> int:
+        """As `linux.clone_tree`; the pod sees the owners that the node sees."""
+        tree = linux.clone_tree(path)
+        if self.spec.mapped_ids:
+            linux.set_id_map(tree, self.namespaces["user"])
+        return tree
+
     def paths(self, *names: str) -> tuple[str, ...]:
         """Of those namespaces that the pod has; valid in the shim and in its forks."""
         held = self.namespaces
@@ -80,8 +92,8 @@ class Sandboxes:
 
 def _create(spec: SandboxSpec, way: Way) -> Sandbox:
     wanted = {
-        "net": spec.network, "user": way == "user", "ipc": not spec.host_ipc, "uts": True,
-        "mnt": True, "pid_for_children": spec.shares_pids,
+        "net": spec.network, "user": way == "user" or spec.mapped_ids, "ipc": not spec.host_ipc,
+        "uts": True, "mnt": True, "pid_for_children": spec.shares_pids,
     }  # fmt: skip
     channel, remote = socket.socketpair()
     init = socket.socketpair() if spec.shares_pids else None
@@ -97,6 +109,8 @@ def _create(spec: SandboxSpec, way: Way) -> Sandbox:
             user_namespaces.map_node_ids(pid)
             channel.send(_OK)
         _expect_ok(channel)
+        if spec.mapped_ids:
+            user_namespaces.map_pod_ids(pid, spec)
         for name in filter(wanted.get, wanted):
             sandbox.namespaces[name] = os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY)
     except BaseException:
@@ -148,6 +162,8 @@ def _build(
         # Also moves the init out of the node's files, which /proc/1/root would lead to.
         linux.mount("shm", "/dev", "tmpfs", linux.MS_RESTRICTED, SHARED_MEMORY)
         linux.pivot_root("/dev")
+        if spec.mapped_ids:
+            linux.unshare(linux.CLONE_NEWUSER)
         shim.send(_OK)
         shim.recv(1)
     except (OSError, ValueError) as error:

@@ -227,3 +227,18 @@ async def test_sysctls_change_the_pod_only(node: Node) -> None:
     assert await output(node, await pod(node), "cat /proc/sys/kernel/msgmax") != "4321"
     with pytest.raises(grpc.aio.AioRpcError, match="msgmax=many: Invalid argument"):
         await pod(node, sysctls={"kernel.msgmax": "many"})
+
+
+async def test_root_of_a_user_namespace_owns_its_volumes_and_not_the_nodes_files(
+    node: Node,
+) -> None:
+    await require(node, "user_namespace")
+    volume, ids = node.folder / "mapped", [{"host_id": 1 << 28, "length": 65536}]
+    volume.mkdir(0o700)
+    sandbox = await pod(node, userns_options={"uids": ids, "gids": ids})
+    mounts = [{"host_path": str(volume), "container_path": "/usr/share/data"}]
+    script = "touch /usr/share/data/a ~/a; test -w /etc/passwd || cat /proc/1/uid_map > /dev/stdout"
+    assert await output(node, sandbox, script, mounts=mounts) == "0 268435456 65536"
+    assert (volume / "a").stat().st_uid == 0
+    container = await start(node, sandbox, "sleep 60", {"run_as_user": {"value": 7}})
+    assert await execute(node, container, "touch ~/a; stat -c %u ~/a /etc/passwd") == "7 65534"
