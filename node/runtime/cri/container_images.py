@@ -116,7 +116,7 @@ class ContainerImages:
         """
         config = record.config
         record.image_volumes = {
-            mount.container_path: self._layers(mount.image.image, sandbox.level)
+            mount.container_path: self._layers(mount, sandbox.level)
             for mount in config.mounts
             if mount.image.image
         }
@@ -135,6 +135,8 @@ class ContainerImages:
             record.image = _container_image(image, config)
             _add_volumes(image, config, directory)
             return
+        if user := config.linux.security_context.run_as_username:
+            raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
         try:
             record.argv = self._programs.argv(
                 name, command, args, container_process.variables(config)
@@ -169,11 +171,16 @@ class ContainerImages:
             return True
         return os.getuid() == 0 and official.name != "pause" and name not in ("busybox", "python")
 
-    def _layers(self, name: str, level: str) -> list[str]:
-        image = self.find(name, level)
+    def _layers(self, mount: cri.Mount, level: str) -> list[str]:
+        """Of an image volume; notes the image's id in `mount`."""
+        image = self.find(mount.image.image, level)
         if image is None:
             text = f'the image of a volume has no files on this node at isolation level "{level}"'
             raise CriError("not_found", f"ErrImagePull: {text}")
+        if not any(os.path.lexists(layer / mount.image_sub_path) for layer in image.layers):
+            text = f'the image has no subPath "{mount.image_sub_path}"'
+            raise CriError("invalid_argument", f"ImageVolumeMountFailed: {text}")
+        mount.image.image_ref = image.id
         return [*map(str, image.layers)]
 
 

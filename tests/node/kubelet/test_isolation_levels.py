@@ -24,6 +24,12 @@ async def leveled(ready_node: Node) -> Node:
     return ready_node
 
 
+async def message_of(node: Node, reason: str) -> str:
+    await node.until_event(reason)
+    (event,) = (e for e in (await node.client.list(kinds.EVENT)).items if e["reason"] == reason)
+    return event["message"]
+
+
 def level_of(found: Object) -> str:
     reasons = {each["type"]: each.get("reason") for each in found["status"]["conditions"]}
     return reasons["podling.io/Isolated"]
@@ -50,14 +56,14 @@ async def test_one_event_names_all_that_a_level_leaves_out(leveled: Node) -> Non
     spec = container_spec(securityContext={"runAsUser": 0, "privileged": True})
     await leveled.create(pod(spec, {**spec, "name": "b"}, runtimeClassName="plain", hostname="a"))
     assert level_of(await leveled.until_running()) == "Process"
-    event = await leveled.until_event("FieldsNotApplied")
-    assert event["message"].endswith('level "process": hostname, runAsUser, privileged')
+    message = await message_of(leveled, "FieldsNotApplied")
+    assert message.endswith('level "process": hostname, runAsUser, privileged')
 
 
 async def test_a_restriction_that_cannot_be_applied_keeps_the_container_out(leveled: Node) -> None:
     spec = container_spec(securityContext={"readOnlyRootFilesystem": True})
     await leveled.create(pod(spec, runtimeClassName="plain"))
-    assert "readOnlyRootFilesystem" in (await leveled.until_event("Failed"))["message"]
+    assert "readOnlyRootFilesystem" in await message_of(leveled, "Failed")
 
 
 async def test_an_unsafe_sysctl_has_to_be_allowed(ready_node: Node) -> None:

@@ -149,6 +149,7 @@ async def test_a_localhost_seccomp_profile_is_applied(node: Node, level: str) ->
     ("level", "values", "message"),
     [
         ("gvisor", {}, 'no runtime handler "gvisor": this node offers process, sandboxed'),
+        ("", {"security": {"run_as_username": "nobody"}}, "no image in which to look up"),
         ("process", {"security": {"readonly_rootfs": True}}, "no read-only root"),
         ("", {"security": {"seccomp": {"profile_type": "Localhost", "localhost_ref": "/gone"}}},
          'cannot load seccomp profile "/gone"'),
