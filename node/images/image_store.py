@@ -80,10 +80,12 @@ class ImageStore:
             names.setdefault(found.digest, []).append(entry["annotations"][NAME])
             if PINNED in entry["annotations"]:
                 pinned.add(found.digest)
-        return [
-            replace(self._image(entries[digest], tuple(names[digest])), pinned=digest in pinned)
-            for digest in entries
-        ]
+        images = []
+        for digest, manifest in entries.items():
+            with contextlib.suppress(FileNotFoundError):  # It is being removed right now.
+                image = self._image(manifest, tuple(names[digest]))
+                images.append(replace(image, pinned=digest in pinned))
+        return images
 
     def find(self, text: str) -> Image | None:
         """By name, by digest in a repository, or by id, with or without `sha256:`."""

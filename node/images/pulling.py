@@ -29,7 +29,7 @@ class Puller:
 
         `mirror`: a registry (host and port) that is asked in place of every other.
         """
-        self._mirror = mirror
+        self.mirror = mirror
         self._store = store
         self._executor = executor
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=10.0, sock_read=timeout)
@@ -49,8 +49,8 @@ class Puller:
     def _registry(
         self, session: aiohttp.ClientSession, reference: Reference, credentials: Credentials
     ) -> Registry:
-        if self._mirror:  # The credentials are for another host.
-            return Registry(session, replace(reference, registry=self._mirror), Credentials())
+        if self.mirror:  # The credentials are for another host.
+            return Registry(session, replace(reference, registry=self.mirror), Credentials())
         return Registry(session, reference, credentials)
 
     async def _manifest(self, registry: Registry, reference: Reference) -> Descriptor:

@@ -101,17 +101,20 @@ def test_crictl(folder: Path) -> None:
 
 def critest_images() -> dict[str, MadeImage]:
     """Stand-ins for those that critest pulls, made of this machine's busybox and nginx."""
-    applets = set(subprocess.check_output(["busybox", "--list"], text=True).split()) - {"busybox"}
+    applets = set(subprocess.check_output(["busybox", "--list"], text=True).split())
+    real = ("busybox", "nginx", "pgrep", "ipcs", "ls")
+    # Debian's shell runs applets without looking at /bin, which critest masks: rename that one.
+    busybox = Path(shutil.which("busybox")).read_bytes().replace(b"\0ls\0ls", b"\0lr\0ls")
     files = {
-        **{f"bin/{name}": link(f"bin/{name}", "busybox") for name in sorted(applets)},
+        "bin/busybox": busybox,
+        **{f"bin/{name}": link(f"bin/{name}", "busybox") for name in sorted(applets - {*real})},
         "etc/passwd": b"root:x:0:0::/:\nwww-data:x:33:33::/:\nnobody:x:65534:65534::/:\n"
         b"default-user:x:1000:1000::/:\n",
         "etc/group": b"root:x:0:\nnogroup:x:65534:\ngroup-defined-in-image:x:50000:default-user\n",
         "var/run": None,
         "var/lib/nginx": None,
     }
-    base = [programs("busybox", "nginx", "pgrep", "ipcs")]
-    base.append(layer({k: v for k, v in files.items() if k not in ("bin/pgrep", "bin/ipcs")}))
+    base = [programs(*real), layer(files)]
 
     def shell(script: str, *layers: bytes, **config: str) -> MadeImage:
         return image([*base, *layers], Cmd=["sh", "-c", script], **config)

@@ -73,8 +73,14 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         message=status.message,
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),
         log_path=status.log_path,
+        user=_user(status.user.linux) if status.HasField("user") else None,
         resources=linux_resources.reported(status),
     )
+
+
+def _user(ids: cri.LinuxContainerUser) -> Object:
+    groups = {"supplementalGroups": [*ids.supplemental_groups]} if ids.supplemental_groups else {}
+    return {"linux": {"uid": ids.uid, "gid": ids.gid, **groups}}
 
 
 def runtime_handler(handler: cri.RuntimeHandler) -> Object:

@@ -51,6 +51,7 @@ class _Maker:
             "imageID": current.image_ref,
             "containerID": self._id(current),
             "restartCount": current.attempt,
+            **({"user": current.user} if current.user else {}),
             **resize.container_status(self._view.pod, spec, current),
             "state": state,
             "lastState": last,

@@ -7,6 +7,7 @@ import enum
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning.resources import LinuxResources
 
 
@@ -57,6 +58,8 @@ class Container:
     """Hash of what may change in a container's spec (see container_config.spec_hash)."""
     log_path: str = ""
     """Absolute path of its log."""
+    user: Object | None = None
+    """As in a container's status; None if the runtime does not say."""
     resources: LinuxResources | None = None
     """None: the runtime does not report them."""
 

@@ -140,6 +140,16 @@ def stop_signal(config: cri.ContainerConfig, of_image: str = "") -> int:
     return int(signal.Signals[name])
 
 
+def identity(record: ContainerRecord) -> cri.LinuxContainerUser | None:
+    """The ids that a container of a root node starts with; None: the node's own."""
+    user = _user(record)
+    if user is None:
+        return None
+    return cri.LinuxContainerUser(
+        uid=user, gid=_group(record) or 0, supplemental_groups=_groups(record)
+    )
+
+
 def _user(record: ContainerRecord) -> int | None:
     if record.image:
         return record.image.user.uid

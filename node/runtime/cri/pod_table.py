@@ -5,11 +5,12 @@ Combines the records (what was requested; this process's own files) with the pro
 """
 
 import contextlib
+import os
 from collections.abc import Collection
 
 from podling.aiokit.clock import WallClock
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.cri import statuses
+from podling.node.runtime.cri import container_process, statuses
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.record_files import RecordFiles
@@ -87,7 +88,10 @@ class PodTable:
         return statuses.state_of(record, self._processes.get(record.id))
 
     def status(self, record: ContainerRecord) -> cri.ContainerStatus:
-        return statuses.container_status(record, self._processes.get(record.id))
+        status = statuses.container_status(record, self._processes.get(record.id))
+        if os.getuid() == 0 and (user := container_process.identity(record)):
+            status.user.linux.CopyFrom(user)
+        return status
 
     def add_sandbox(self, record: SandboxRecord) -> None:
         self._sandboxes[record.id] = record

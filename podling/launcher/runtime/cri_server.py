@@ -6,7 +6,7 @@ import os
 
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
-from podling.aiokit.components import Stop
+from podling.aiokit.components import Shutdown
 from podling.launcher.images import ImageTable
 from podling.launcher.runtime.runtime_process import SHIM_SOCKET, RuntimeOptions
 from podling.node.network.address_pool import NetworkError
@@ -25,7 +25,7 @@ def run(options: RuntimeOptions, router: Router | None, shim: int) -> int:
 
 
 async def _serve(options: RuntimeOptions, router: Router | None, shim: int) -> int:
-    stop, loop = Stop(), asyncio.get_running_loop()
+    stop, loop = Shutdown(), asyncio.get_running_loop()
 
     def shim_died() -> None:
         loop.remove_reader(shim)
