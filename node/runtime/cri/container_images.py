@@ -4,7 +4,7 @@
 | --- | --- |
 | in the store, and the level is not `process` | sees the image's files, and runs what it says |
 | mapped by `podling image map` | runs that program of the node |
-| `pause`, or `busybox` or `python` without a tag, and no mirror | runs programs of the node, at once |
+| `pause`, or `busybox` or `python` without a tag; no mirror | runs programs of the node, at once |
 | an official image, and the node is not root | the same: those images change users as they start |
 | any other, and the level is not `process` | makes the kubelet pull it |
 
