@@ -59,7 +59,7 @@ def run(options: RuntimeOptions) -> int:
         router = options.router()
         adopted = _listening_process(SHIM_SOCKET)
         shim = os.pidfd_open(adopted or _start_shim(options))
-        code = 1
+        code: int = 1
         try:
             code = importlib.import_module(SERVER).run(options, router, shim)
         finally:
