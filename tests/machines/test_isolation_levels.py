@@ -17,7 +17,13 @@ RESTRICTED = {
     **READ_ONLY, "runAsNonRoot": True, "runAsUser": 1000, "allowPrivilegeEscalation": False,
     "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"},
 }  # fmt: skip
-WISHES = {"fsGroup": 5, "sysctls": [{"name": "kernel.shm_rmid_forced", "value": "1"}]}
+WISHES = {
+    "fsGroup": 5,
+    "sysctls": [
+        {"name": "kernel.shm_rmid_forced", "value": "1"},
+        {"name": "net.ipv4.tcp_fin_timeout", "value": "7"},
+    ],
+}
 PROCESS = {"runtimeClassName": "process"}
 
 #: Name -> script, its securityContext, pod fields, and the outcome (for root, for a user).
@@ -30,8 +36,10 @@ PODS: dict[str, tuple[str, Any, Any, list[str]]] = {
     "copy": ("touch /mnt/written && echo [$(ls /mnt/.podling)]", {}, {}, ["[]"]),
     "shared": ("echo pid $$$$", {}, {"shareProcessNamespace": True}, ["pid 2"]),
     "users": ("cat /proc/1/uid_map", {}, {"hostUsers": False}, [" 65536", "hostUsers: false"]),
-    "wishes": ("echo is $(cat /proc/sys/kernel/shm_rmid_forced)", {"privileged": True},
-               {"securityContext": WISHES}, ["is 1", "is 0"]),
+    "wishes": ("cd /proc/sys; echo is $(cat */shm_rmid* net/ipv4/tcp_fin*)", {"privileged": True},
+               {"securityContext": WISHES}, ["is 1 7", "is 0"]),
+    "unmasked": ("echo [$(grep -c /proc/sys /proc/mounts)]", {"procMount": "Unmasked"},
+                 {"hostUsers": False}, ["[0]", "hostUsers: false"]),
     "process": ("hostname", {}, PROCESS, ["vm1"]),
     "process-read-only": ("true", READ_ONLY, PROCESS, ['"process": readOnlyRootFilesystem']),
 }  # fmt: skip
@@ -72,7 +80,7 @@ def test_promises_are_kept_or_refused_and_wishes_kept_or_named(lan: Lan) -> None
         each["message"] for each in listed("events --field-selector reason=FieldsNotApplied")
     ] == [
         'this node cannot apply at isolation level "sandboxed": '
-        "fsGroup, sysctl kernel.shm_rmid_forced, privileged"
+        "fsGroup, sysctl kernel.shm_rmid_forced, sysctl net.ipv4.tcp_fin_timeout, privileged"
     ][: lan.user]
     machine("podling down --purge")
     assert not list(machine.home.glob(".podling*"))

@@ -12,6 +12,7 @@ import signal
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
 _SIGTIMEDWAIT = b"128 " if os.uname().machine == "x86_64" else b"137 "
 _OCTAL = re.compile(r"\\([0-7]{3})")
@@ -120,18 +121,20 @@ def environment_value(pid: int, name: str) -> str:
     return ""
 
 
-def takes_default_action(pid: int, number: int) -> bool:
-    """Whether a process neither catches, ignores, blocks nor waits for a signal."""
+def disposition(pid: int, number: int) -> Literal["default", "blocked", "handled"]:
+    """What a process does about a signal; `handled` if it catches, ignores or waits for it."""
     try:
         # sigwait(3) unblocks what it waits for, so that the masks do not show it.
         calls = [Path(f"/proc/{pid}/syscall").read_bytes()]
         status = Path(f"/proc/{pid}/status").read_bytes()
         calls.append(Path(f"/proc/{pid}/syscall").read_bytes())
     except OSError:
-        return False
-    masks = re.findall(rb"^Sig(?:Blk|Ign|Cgt):\s(\w+)", status, re.MULTILINE)
-    waits = any(call.startswith(_SIGTIMEDWAIT) for call in calls)
-    return not waits and not any(int(mask, 16) >> (number - 1) & 1 for mask in masks)
+        return "handled"
+    masks = re.findall(rb"^Sig(Blk|Ign|Cgt):\s(\w+)", status, re.MULTILINE)
+    found = {name for name, mask in masks if int(mask, 16) >> (number - 1) & 1}
+    if found - {b"Blk"} or any(call.startswith(_SIGTIMEDWAIT) for call in calls):
+        return "handled"
+    return "blocked" if found else "default"
 
 
 def in_mount_namespace(pid: int, namespace: int) -> bool:

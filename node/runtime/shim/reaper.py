@@ -62,8 +62,8 @@ class Reaper:
         it is reaped here only."""
         if process.exit_status is not None:
             return False
-        if _survives_as_init(process, number):
-            process.fatal_signal, number = number, signal.SIGKILL
+        if process.spec.pids == "container" and not process.spec.root.layers:
+            _take_default_action(process, number)
         os.kill(process.pid, number)
         return True
 
@@ -167,11 +167,16 @@ class Reaper:
         process.ended.set()
 
 
-def _survives_as_init(process: Supervised, number: int) -> bool:
+def _take_default_action(process: Supervised, number: int) -> None:
     """The kernel drops a signal to PID 1 that would kill any other process (pid_namespaces(7)).
 
     Images are built for that. The node's own programs are not, and stop alike at every level.
     """
-    if process.spec.pids != "container" or process.spec.root.layers or number in _NOT_FATAL:
-        return False
-    return process_table.takes_default_action(process.pid, number)
+    if process.exit_status is not None or number in _NOT_FATAL:
+        return
+    disposition = process_table.disposition(process.pid, number)
+    if disposition == "default":
+        process.fatal_signal = number
+        os.kill(process.pid, signal.SIGKILL)
+    elif disposition == "blocked":  # Perhaps only around a fork.
+        asyncio.get_running_loop().call_later(RECHECK, _take_default_action, process, number)

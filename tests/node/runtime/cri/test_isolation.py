@@ -23,7 +23,10 @@ OWN_PIDS = {"pid": cri.CONTAINER}
 DEFAULT_SECCOMP = {"profile_type": cri.SecurityProfile.RuntimeDefault}
 
 
-@pytest.fixture(scope="module", params=["root", "no-sys-admin", "rootless"])
+@pytest.fixture(
+    scope="module",
+    params=["root", pytest.param("no-sys-admin", marks=pytest.mark.slow), "rootless"],
+)
 def shim(request: pytest.FixtureRequest) -> Iterator[ShimProcess]:
     if request.param != "rootless" and os.getuid() != 0:
         pytest.skip("needs root")
@@ -193,6 +196,18 @@ async def test_an_init_that_waits_for_its_signal_gets_it(node: Node) -> None:
     await execute(node, container, "until test -e a && grep -q '(sleep' /proc/1/status; do :; done")
     await node.cri.StopContainer(cri.StopContainerRequest(container_id=container, timeout=30))
     assert (await node.status(container)).exit_code == 15
+
+
+async def test_a_signal_is_not_lost_while_it_is_blocked(node: Node) -> None:
+    """As shells block it around each fork."""
+    program = """from signal import *
+pthread_sigmask(SIG_BLOCK, [15]); open('a', 'w')
+while not sigpending(): pass
+pthread_sigmask(SIG_UNBLOCK, [15]); pause()"""
+    container = await start(node, await pod(node), f'exec python3 -c "{program}"')
+    await execute(node, container, "until test -e a; do :; done")
+    await node.cri.StopContainer(cri.StopContainerRequest(container_id=container, timeout=20))
+    assert (await node.status(container)).exit_code == 128 + signal.SIGTERM
 
 
 async def test_shared_memory_is_the_pods_and_outlives_containers(node: Node) -> None:
