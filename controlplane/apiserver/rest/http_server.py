@@ -175,8 +175,8 @@ class HttpServer:
             return http_upgrade.Finished()
         if response.stream is None:
             return _whole(request, response)
-        if response.web_socket:
-            served = await web_socket_body.serve(request, response.stream)
+        if response.web_socket and "Upgrade" in request.headers:
+            served = await web_socket_body.serve(request, response)
             if served is not None:
                 return served
         return await _stream(request, response, self._coalescer)

@@ -152,7 +152,9 @@ class RestObjects:
         if waits:
             judge = await self._judge(request, list_options(query))
             stream = ConvertedWatch(stream, form, self._heavy, judge).write
-        return ApiResponse(200, content_type=request.form.accepted.stream_type, stream=stream)
+        return ApiResponse(
+            200, content_type=request.form.accepted.stream_type, stream=stream, web_socket=True
+        )
 
     async def _judge(self, request: ObjectRequest, options: ListOptions) -> Judge | None:
         """Of a watch that selects by fields which only the webhook knows."""

@@ -1,6 +1,6 @@
-"""A streamed body as messages of a WebSocket: how browsers read a pod's log.
+"""A streamed body as messages of a WebSocket: how browsers watch, and read a pod's log.
 
-Source: k8s.io/apimachinery `pkg/util/httpstream/wsstream`.
+Source: k8s.io/apimachinery `pkg/util/httpstream/wsstream`, k8s.io/apiserver `handlers/watch.go`.
 """
 
 import base64
@@ -8,13 +8,18 @@ import base64
 from aiohttp import WSCloseCode, web
 
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.request.messages import Stream
+from podling.controlplane.apiserver.request.messages import ApiResponse
+from podling.controlplane.apiserver.request.negotiation import JSON, PROTOBUF
+from podling.controlplane.apiserver.rest.pipe import Pipe
 
 BINARY, BASE64 = "binary.k8s.io", "base64.binary.k8s.io"
+LENGTH_BYTES = 4
+"""Of the prefix of a watch event in protobuf, which a message does not need."""
 
 
-async def serve(request: web.BaseRequest, stream: Stream) -> web.StreamResponse | None:
+async def serve(request: web.BaseRequest, response: ApiResponse) -> web.StreamResponse | None:
     """Until the body or the client ends; None if the request is no WebSocket handshake."""
+    assert response.stream is not None
     # Checked first: aiohttp logs the client's protocols, with its token, if none is ours.
     offered = request.headers.get("Sec-WebSocket-Protocol", BINARY)
     if {BINARY, BASE64}.isdisjoint(word.strip() for word in offered.split(",")):
@@ -23,41 +28,31 @@ async def serve(request: web.BaseRequest, stream: Stream) -> web.StreamResponse 
     if not socket.can_prepare(request):
         return None
     await socket.prepare(request)
-    sink = _MessageSink(socket)
+    pipe = Pipe()
     async with TaskSet("web-socket") as tasks:
-        tasks.spawn(_ignore_messages(socket), name="read")
-        await stream(sink)
-    await socket.close(code=sink.close_code)
+        tasks.spawn(_read_until_closed(socket, pipe), name="read")
+        tasks.spawn(pipe.fill(response.stream), name="body")
+        async for piece in pipe.pieces():
+            await _send(socket, piece, response.content_type)
+        code = WSCloseCode.INTERNAL_ERROR if pipe.broken else WSCloseCode.OK
+    await socket.close(code=code)
     return socket
 
 
-async def _ignore_messages(socket: web.WebSocketResponse) -> None:
+async def _read_until_closed(socket: web.WebSocketResponse, pipe: Pipe) -> None:
     """Reading is what answers pings, and a request to close."""
     async for _ in socket:
         pass
+    pipe.abort()
 
 
-class _MessageSink:
-    """Implements Sink, for streams that drain it after each write."""
-
-    def __init__(self, socket: web.WebSocketResponse) -> None:
-        self._socket = socket
-        self._pending = b""
-        self.close_code = WSCloseCode.OK
-
-    @property
-    def buffered(self) -> int:
-        return len(self._pending)
-
-    def write(self, data: bytes) -> None:
-        self._pending += data
-
-    async def drain(self) -> None:
-        data, self._pending = self._pending, b""
-        if self._socket.ws_protocol == BASE64:
-            await self._socket.send_str(base64.b64encode(data).decode())
-        else:
-            await self._socket.send_bytes(data)
-
-    def abort(self) -> None:
-        self.close_code = WSCloseCode.INTERNAL_ERROR
+async def _send(socket: web.WebSocketResponse, piece: bytes, content_type: str) -> None:
+    """One event of a watch, whatever the subprotocol is, or a piece of a log."""
+    if content_type.startswith(JSON):
+        await socket.send_str(piece.decode())
+    elif content_type.startswith(PROTOBUF):
+        await socket.send_bytes(piece[LENGTH_BYTES:])
+    elif socket.ws_protocol == BASE64:
+        await socket.send_str(base64.b64encode(piece).decode())
+    else:
+        await socket.send_bytes(piece)

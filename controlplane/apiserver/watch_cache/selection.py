@@ -35,6 +35,14 @@ class Selection:
         """What it costs to judge an object: one at least."""
         return 1 + len(self.labels.requirements) + len(self.fields.requirements)
 
+    @property
+    def index_key(self) -> tuple[str, str]:
+        """A field and the value that it has in all selected objects; both empty without one."""
+        for field, operator, value in self.fields.requirements:
+            if operator == field_selectors.EQUALS:
+                return field, value
+        return "", ""
+
     def matches(self, entry: Encoded) -> bool:
         return (
             entry.key.startswith(self.prefix)

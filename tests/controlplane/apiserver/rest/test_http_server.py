@@ -283,3 +283,14 @@ async def _bind_to_node(admin: aiohttp.ClientSession, port: int) -> None:
     patch = orjson.dumps({"status": status})
     async with admin.patch("/api/v1/nodes/node-1/status", data=patch, headers=headers) as answer:
         assert answer.status == 200, await answer.text()
+
+
+@pytest.mark.parametrize("protocols", [(), ("base64.binary.k8s.io",)])
+async def test_a_watch_over_a_web_socket_has_a_message_for_each_event(
+    admin: aiohttp.ClientSession, protocols: tuple[str, ...]
+) -> None:
+    await admin.post(CONFIG_MAPS, json=config_map("a"))
+    async with admin.ws_connect(f"{CONFIG_MAPS}?watch=1", protocols=protocols) as watch:
+        assert (await watch.receive_json())["type"] == "ADDED"
+        await admin.delete(f"{CONFIG_MAPS}/a")
+        assert (await watch.receive_json())["type"] == "DELETED"

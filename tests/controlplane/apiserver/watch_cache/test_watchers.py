@@ -7,7 +7,7 @@ from podling.controlplane.apiserver.watch_cache.watchers import Watcher, Watcher
 from podling.kube.encoding import watch_frames
 from podling.kube.kinds import CONFIG_MAP
 from podling.kube.objects.errors import ApiError
-from tests.controlplane.apiserver.api import MemorySink
+from tests.controlplane.apiserver.api import PODS, Api, MemorySink, pod
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 
 BIG = 1 << 30
@@ -52,3 +52,15 @@ def test_an_event_is_encoded_once_and_its_frame_is_not_kept_in_the_window() -> N
     (change,) = cache.since(0)
     assert change.frame(watch_frames.ADDED, form) == bytes(sinks[0].data)
     assert form.encoded == 2
+
+
+async def test_a_change_of_a_field_reaches_the_watches_of_both_values(api: Api) -> None:
+    unbound = await api.watch(f"{PODS}?fieldSelector=spec.nodeName=")
+    bound = await api.watch(f"{PODS}?fieldSelector=spec.nodeName=n1")
+    await api.create(PODS, pod("a"))
+    assert await unbound.brief(1) == ["ADDED a"]
+    await api.create(PODS, pod("elsewhere", nodeName="n2"))
+    await api.create(f"{PODS}/a/binding", {"target": {"name": "n1"}})
+    await api.delete(f"{PODS}/a?gracePeriodSeconds=0")
+    for watch in (unbound, bound):
+        assert await watch.brief(2) == ["ADDED a", "DELETED a"]
