@@ -20,7 +20,8 @@ def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
     rows = list(_pod_wishes(pod))
     for spec in pod_spec.all_containers(pod):
         rows += _container_wishes(pod, spec)
-    return _unsupported(rows, lacking)
+    devices = ["resourceClaims"] if pod["spec"].get("resourceClaims") else []  # no DRA drivers
+    return _unsupported(rows, lacking) + devices
 
 
 def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:

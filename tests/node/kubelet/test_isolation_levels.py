@@ -60,6 +60,12 @@ async def test_one_event_names_all_that_a_level_leaves_out(leveled: Node) -> Non
     assert message.endswith('level "process": hostname, runAsUser, privileged')
 
 
+async def test_no_level_prepares_the_devices_of_claims(leveled: Node) -> None:
+    claims = [{"name": "gpu", "resourceClaimName": "gpu"}]
+    await leveled.create(pod(container_spec(), resourceClaims=claims))
+    assert (await message_of(leveled, "FieldsNotApplied")).endswith("resourceClaims")
+
+
 async def test_a_restriction_that_cannot_be_applied_keeps_the_container_out(leveled: Node) -> None:
     spec = container_spec(securityContext={"readOnlyRootFilesystem": True})
     await leveled.create(pod(spec, runtimeClassName="plain"))
