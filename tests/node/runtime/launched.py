@@ -34,7 +34,7 @@ config = ShimConfig(Path(sys.argv[1]), Path(sys.argv[2]), stop_grace=20.0,
     node_files=NodeFiles(sys.argv[5], (sys.prefix,)),
     mount_namespaces=sys.argv[4] == "True",
     cgroups="no-cgroups" not in sys.argv,
-    limits=ShimLimits(log_bytes=int(sys.argv[3]), exec_output_bytes=65536))
+    limits=ShimLimits(log_bytes=int(sys.argv[3]), log_files=5, exec_output_bytes=65536))
 sys.exit(run_shim(config, lambda: os.write(1, b"ready")))
 """
 
