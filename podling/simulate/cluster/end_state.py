@@ -29,6 +29,8 @@ def identity(obj: Object) -> str:
         name = name if is_ordinal else f"{prefix}*"
     elif obj["kind"] == "PersistentVolume" and name.startswith("pvc-"):
         name = f"of {obj['spec']['claimRef']['name']}"
+    elif obj["kind"] == "ResourceClaim" and meta.controller_of(obj):
+        name = "of a pod"
     elif obj["kind"] == "IPAddress":
         name = f"of {obj['spec']['parentRef']['name']}"
     return f"{obj['kind']} {meta.join_key(meta.namespace(obj), name)}"

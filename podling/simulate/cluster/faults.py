@@ -25,6 +25,8 @@ LATENCY = (0.001, 0.01)
 """Least and most seconds of a request, and of a piece of a watch that does not lag."""
 LAG = 8.0
 """Seconds that a watch lags at most."""
+CONGESTION = 0.01
+"""Seconds after a fault in which half of all events lag: together the two do the most harm."""
 OUTAGE = 25.0
 """Seconds that a partition lasts: longer than a leader's lease."""
 IDLE_WATCH = {"timeoutSeconds": "1000000", "allowWatchBookmarks": "false"}
@@ -53,14 +55,18 @@ WEIGHTS = {
 
 
 class Faults:
-    """Decides for all replicas. Each seed has rates of its own, some of them zero."""
+    """Decides for all replicas. Each seed has rates of its own."""
 
-    def __init__(self, rng: Random, trace: Trace) -> None:
+    def __init__(self, rng: Random, trace: Trace, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._congested_until = 0.0
         self._rng = rng
         self._trace = trace
-        self._loss_rate = rng.choice((0.0, 0.05, 0.15))
+        self._loss_rate = rng.choice((0.02, 0.1, 0.2))
         self._lag_rate = rng.choice((0.0, 0.05, 0.3))
         self.active = False
+        self.writers: set[str] = set()
+        """The controllers that have written while faults were active."""
         self.killed: Counter[str] = Counter()
         """By the controller that was writing."""
 
@@ -68,7 +74,8 @@ class Faults:
         return self._rng.uniform(*LATENCY)
 
     def watch_delay(self) -> float:
-        lags = self.active and self._rng.random() < self._lag_rate
+        rate = 0.5 if self._clock() < self._congested_until else self._lag_rate
+        lags = self.active and self._rng.random() < rate
         return self._rng.uniform(0, LAG) if lags else self.latency()
 
     def at(self, controller: str, request: HttpRequest) -> Fault | None:
@@ -76,6 +83,7 @@ class Faults:
         routine = "/leases" in request.path or "/events" in request.path
         if not self.active or request.method == "GET" or routine:
             return None
+        self.writers.add(controller)
         if self._rng.random() < KILL_CHANCE / 10 ** self.killed[controller]:
             self.killed[controller] += 1
             fault = self._rng.choice((Fault.KILL_BEFORE, Fault.KILL_AFTER))
@@ -83,6 +91,7 @@ class Faults:
             [fault] = self._rng.choices(list(WEIGHTS), list(WEIGHTS.values()))
         else:
             return None
+        self._congested_until = self._clock() + CONGESTION
         self._trace.note(fault, f"{controller}: {request.method} {request.path}")
         return fault
 

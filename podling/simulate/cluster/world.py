@@ -68,7 +68,7 @@ class World:
         self.time = VirtualTime(self._failed)
         self.trace = Trace(lambda: self.time.now)
         self.state = State(self.trace)
-        self.faults = Faults(self._rng, self.trace)
+        self.faults = Faults(self._rng, self.trace, self._clock)
 
     def run(self, scenario: Scenario) -> None:
         """Start the cluster and carry the scenario out. Raises Violation, and what it raises."""

@@ -19,6 +19,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     "node-failure": nodes.node_failure,
     "node-autoscaling": nodes.node_autoscaling,
     "preemption": nodes.preemption,
+    "devices": nodes.devices,
     "garbage": housekeeping.garbage,
     "namespaces": housekeeping.namespaces,
     "identity": housekeeping.identity,

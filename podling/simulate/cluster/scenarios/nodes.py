@@ -71,3 +71,22 @@ async def preemption(user: User) -> None:
     await user.until_condition(POD, "high", "Ready")
     await user.delete(POD, "high")
     await user.until("all pods run again", lambda: len(user.ready("low")) == 8)
+
+
+async def devices(user: User) -> None:
+    """Two pods take turns at the one device there is."""
+    await user.machines.create_instance(autoscaled=False)  # the last that there may be
+    pool = {"name": "node-1", "generation": 1, "resourceSliceCount": 1}
+    offer = {"driver": "gpu.example.com", "nodeName": "node-1", "devices": [{"name": "gpu"}]}
+    wanted = {"devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "gpu"}}]}}
+    await user.create(kinds.DEVICE_CLASS, "gpu", {"selectors": []})
+    await user.create(kinds.RESOURCE_SLICE, "gpu", offer | {"pool": pool})
+    await user.create(kinds.RESOURCE_CLAIM_TEMPLATE, "gpu", {"spec": wanted})
+    job = specs.job(completions=2, parallelism=2)
+    job["template"]["spec"]["resourceClaims"] = [
+        {"name": "gpu", "resourceClaimTemplateName": "gpu"}
+    ]
+    with user.always("one pod has the device", lambda: len(user.ready("train")) <= 1):
+        await user.create(JOB, "train", job)
+        await user.until_condition(JOB, "train", "Complete")
+    await user.until_count(kinds.RESOURCE_CLAIM, "", 0)
