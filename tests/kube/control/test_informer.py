@@ -286,3 +286,21 @@ async def test_an_outage_is_said_once_and_its_end_too(
     texts = [record.getMessage() for record in caplog.records]
     assert len([text for text in texts if "cannot watch configmaps" in text]) == 1
     assert [text for text in texts if "following configmaps" in text]
+
+
+async def test_a_relist_overtakes_a_watch_that_lags(
+    server: MemoryApiServer, client: Client, rng: Random
+) -> None:
+    server.watch_delay = lambda: 3600
+    await make(client, "a", "b")
+    factory = InformerFactory(client, rng)
+    informer = factory.informer(kinds.CONFIG_MAP, namespace="default")
+    await factory.start()
+    await factory.wait_synced()
+    notified = Told(informer).keys
+    await change(client, "a", "1")
+    factory.relist()
+    await factory.wait_synced()
+    await factory.stop()
+    assert notified == ["default/a", "default/b", "default/a"]
+    assert informer.previous("default/a") is None  # to a later subscriber, it is simply there

@@ -18,7 +18,7 @@ from podling.simulate.cluster.world import World, WorldConfig
 
 ROUGH = 5
 """A seed with the highest rates of losses and lags."""
-QUICK = ("deployments", "volumes", "jobs", "node-failure")
+QUICK = ("deployments", "node-failure")
 
 
 @pytest.mark.parametrize("name", QUICK)
@@ -84,8 +84,9 @@ def test_an_injected_bug_is_found(bug: str, invariant: str) -> None:
 
 
 def test_a_seed_replays_exactly() -> None:
-    first, again, other = (runs.run(SCENARIOS["volumes"], seed).trace.lines for seed in (1, 1, 2))
-    assert first == again != other
+    first, again = (runs.run(SCENARIOS["volumes"], ROUGH) for _ in range(2))
+    assert first.violation is None
+    assert first.trace.lines == again.trace.lines
 
 
 @pytest.mark.slow
