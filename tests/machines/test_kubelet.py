@@ -140,6 +140,8 @@ def test_pods_on_our_runtime(machine: Machine, lan: Lan) -> None:
     check_debugging_and_forced_deletion(machine)
     machine.apply(pod_of("left", CASES["memory"] | {"script": "touch /v/left-behind; sleep 600"}))
     until(machine, "podling kubectl exec left -- ls /v/left-behind")
+    machine(f"kill -s PWR {json.loads(machine.layout.lock('node-1').read_text())['pid']}")
+    until(machine, "podling kubectl get nodes -o yaml | grep 'node is shutting down'")
     machine("podling down --purge && ! ls /dev/shm/podling-*/v/left-behind && ! ls .podling")
 
 
@@ -160,7 +162,11 @@ def test_pods_on_containerd(containerd: Machine) -> None:
     until(machine, "ls log/pods/*orphan*/c/0.log.* && ls log/pods/*talker*/c/0.log.*")
     until(machine, "podling kubectl top pod talker")
     machine("kill -9 $(cat pid); podling kubectl delete pod orphan --force --grace-period=0")
-    machine(KUBELET)
+    # This time with credentials as another cluster would hand them out.
+    machine("cp -r kubelet/pki . && cp .podling/pki/ca.crt pki")
+    machine("sed s,pki/admin,pki/kubelet, .podling/kubeconfig >kubeconfig")
+    serving = "--tls-cert-file pki/kubelet.crt --tls-private-key-file pki/kubelet.key"
+    machine(KUBELET.replace("--config", f"--kubeconfig kubeconfig {serving} --config"))
     until(machine, "! ls log/pods/*orphan* && podling kubectl exec talker -- true")
     assert len(list(machine.home.glob("log/pods/*talker*/c/*"))) <= 3
 

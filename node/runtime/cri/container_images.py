@@ -98,7 +98,8 @@ class ContainerImages:
                 self._substitutes.pop(name, None)
                 return await self._puller.pull(reference, credentials)
         except RegistryUnreachable as error:
-            reason = str(error)
+            # Without the name of this image: it is the reason for others too.
+            reason = str(error).partition(": ")[2]
             self._out_of_reach[reference.registry] = loop.time() + OUT_OF_REACH, reason
         except ImageNotFound as error:
             if os.getuid() == 0:

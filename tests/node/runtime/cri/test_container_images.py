@@ -86,11 +86,13 @@ async def test_an_image_that_is_not_there_is_an_error(node: Node, registry: Test
 
 
 async def test_without_a_registry_a_command_runs_on_the_node(node: Node) -> None:
+    await pull(node, "127.0.0.1:1/earlier:1")
     name = "127.0.0.1:1/shop:1"
     await pull(node, name)
     present = await found(node, name)
     assert present is not None
     assert "failed to do request" in present.spec.annotations[SUBSTITUTION]
+    assert "earlier" not in present.spec.annotations[SUBSTITUTION]
     spec = cri.ImageSpec(image=name)
     await node.ended(await node.run("sh", "-c", "echo here", image=spec))
     assert node.log() == "here\n"
