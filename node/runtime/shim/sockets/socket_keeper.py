@@ -107,6 +107,10 @@ class SocketKeeper:
             if call.name == "connect" and pod_addresses.needs_source(found, self._pod):
                 with contextlib.suppress(OSError), _duplicate(call) as own:
                     self._bind_source(own)
+                    if own.type == socket.SOCK_DGRAM:
+                        # The caller's memory must stay as it is: getaddrinfo(3) connects to each
+                        # of its results to sort them.
+                        return own.connect_ex((str(found.ip), found.port))
         if found != wanted:
             linux.write_memory(call.pid, call.pointer, pod_addresses.pack(found, sockaddr))
         return None
@@ -141,6 +145,10 @@ class SocketKeeper:
         pod, port = str(self._pod), wanted.port
         if call.name == "sendto":  # It may be the reply to a client on the machine's localhost.
             return found if _is_bound(pod, port, "UDP") else wanted
+        if wanted.ip in pod_addresses.ANY and not any(
+            _is_bound(pod, port, kind) for kind in ("TCP", "UDP")
+        ):
+            return wanted  # getaddrinfo(3) again, for a server that is about to bind.
         if self._host_network:
             only_node = _is_bound(pod, port, "TCP") and not _is_bound("127.0.0.1", port, "TCP")
             return found if only_node else wanted

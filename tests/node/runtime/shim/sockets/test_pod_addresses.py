@@ -145,6 +145,7 @@ except OSError as error:
         "s = socket(type=SOCK_DGRAM); s.bind(('', PORT)); s.settimeout(30);"
         "socket(type=SOCK_DGRAM).sendto(b'!', ('localhost', PORT)); s.recv(1)",
         "s = socket(type=SOCK_DGRAM); s.bind(('', 0)); assert s.getsockname()[0] == '0.0.0.0'",
+        "assert {a[4][0] for a in getaddrinfo(None, PORT, flags=AI_PASSIVE)} <= {'0.0.0.0', '::'}",
     ],
 )
 async def test_a_pod_finds_its_own_sockets(watcher: Watcher, port: int, script: str) -> None:
