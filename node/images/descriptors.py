@@ -7,6 +7,7 @@ only. Sizes are bytes, digests `sha256:` and 64 hexadecimal digits.
 import hashlib
 import json
 import platform
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -134,10 +135,17 @@ def image_config(content: bytes) -> ImageConfig:
             working_directory=str(settings.get("WorkingDir") or ""),
             stop_signal=str(settings.get("StopSignal") or ""),
             volumes=tuple(settings.get("Volumes") or ()),
-            diff_ids=tuple(document["rootfs"]["diff_ids"]),
+            diff_ids=_diff_ids(document["rootfs"]["diff_ids"]),
         )
     except (AttributeError, KeyError, TypeError) as error:
         raise InvalidImage(f"not the configuration of an image: {error!r}") from None
+
+
+def _diff_ids(given: Sequence[str]) -> tuple[str, ...]:
+    """They become paths, and a container without layers would run on the node's files."""
+    if not given or not all(re.fullmatch("sha256:[0-9a-f]{64}", str(each)) for each in given):
+        raise InvalidImage("rootfs.diff_ids must be one or more SHA-256 digests")
+    return tuple(given)
 
 
 def read_json(content: bytes) -> dict[str, Any]:

@@ -213,7 +213,8 @@ class ImageStore:
     @contextlib.contextmanager
     def _new(self, folder: Path) -> Iterator[Path]:
         """A folder to fill, which then takes its name; another process may have been quicker."""
-        folder.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+        # Closed to other users: layers hold setuid programs and devices.
+        folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         beside = Path(tempfile.mkdtemp(prefix=".new-", dir=folder.parent))
         try:
             beside.chmod(0o755)

@@ -92,7 +92,7 @@ class _Layer:
         gone = name.startswith(WHITEOUT)
         path = os.path.join(parent, name.removeprefix(WHITEOUT))
         if not (entry.isdir() and os.path.isdir(path) and not os.path.islink(path)):
-            _remove(path)
+            self._remove(path)
         if gone:
             os.mknod(path, stat.S_IFCHR, os.makedev(0, 0))
             return
@@ -103,6 +103,16 @@ class _Layer:
             entry = self._folders[path]
             os.chmod(path, entry.mode & 0o7777)
             os.utime(path, (entry.mtime, entry.mtime))
+
+    def _remove(self, path: str) -> None:
+        """Whatever an earlier entry of the same archive put there."""
+        if os.path.isdir(path) and not os.path.islink(path):
+            for name in os.listdir(path):
+                self._remove(os.path.join(path, name))
+            os.rmdir(path)
+            self._folders.pop(path, None)  # `finish` would follow a link that takes its place.
+        elif os.path.lexists(path):
+            os.unlink(path)
 
     def _make(self, path: str, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
         if entry.isdir():
@@ -162,7 +172,7 @@ class _Layer:
         if not waiting:
             return self._folder, ""
         last, way, links = waiting.pop(0), list[str](), 0
-        if last == "..":
+        if last.removeprefix(WHITEOUT) in ("", ".", ".."):
             raise InvalidImage(f"an entry called {name}")
         while waiting:
             part = waiting.pop()
@@ -220,13 +230,3 @@ def _set_opaque(path: str) -> None:
             failures.append(error)
     if len(failures) == 2:
         raise failures[0]
-
-
-def _remove(path: str) -> None:
-    """Whatever an earlier entry of the same archive put there."""
-    if os.path.isdir(path) and not os.path.islink(path):
-        for name in os.listdir(path):
-            _remove(os.path.join(path, name))
-        os.rmdir(path)
-    elif os.path.lexists(path):
-        os.unlink(path)

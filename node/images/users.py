@@ -13,8 +13,12 @@ def find_user(layers: Sequence[Path], wanted: str) -> User:
     Raises InvalidImage if the image has no user or group of that name.
     """
     name, _, group = (wanted or "0").partition(":")
+    # An image could name root "1000", and so get around runAsUser and runAsNonRoot.
+    column = 2 if name.isdecimal() else 0
     entries = [
-        fields for fields in _lines(layers, "etc/passwd", 6) if name in (fields[0], fields[2])
+        fields
+        for fields in _lines(layers, "etc/passwd", 6)
+        if fields[column] == name and fields[3].isdecimal()
     ]
     if not entries and not name.isdecimal():
         raise InvalidImage(f"unable to find user {name}: no matching entries in passwd file")
@@ -29,12 +33,12 @@ def find_user(layers: Sequence[Path], wanted: str) -> User:
 
 
 def _group(layers: Sequence[Path], wanted: str) -> int:
+    if wanted.isdecimal():
+        return int(wanted)
     for name, _, gid, *_ in _lines(layers, "etc/group", 3):
         if wanted == name:
             return int(gid)
-    if not wanted.isdecimal():
-        raise InvalidImage(f"unable to find group {wanted}: no matching entries in group file")
-    return int(wanted)
+    raise InvalidImage(f"unable to find group {wanted}: no matching entries in group file")
 
 
 def _groups_of(layers: Sequence[Path], login: str) -> tuple[int, ...]:
@@ -51,7 +55,7 @@ def _lines(layers: Sequence[Path], name: str, fields: int) -> Iterator[list[str]
         path = layer / name
         if not os.path.lexists(path):
             continue
-        if path.is_file() and not path.is_symlink():
+        if path.is_file() and not path.is_symlink() and not path.parent.is_symlink():
             for line in path.read_text(errors="replace").splitlines():
                 if line.count(":") >= fields - 1 and line.split(":")[2].isdecimal():
                     yield line.split(":")

@@ -67,3 +67,22 @@ def test_what_is_no_archive_is_refused(store: ImageStore, tmp_path: Path) -> Non
         archives.load(store, tmp_path / "a")
     with pytest.raises(InvalidImage, match="neither an OCI image layout nor"):
         archives.load(store, tmp_path)
+
+
+@pytest.mark.parametrize("diff_ids", [["/"], ["sha256:../.."], [7], []])
+def test_an_image_cannot_have_a_directory_of_the_node_as_its_root(
+    store: ImageStore, tmp_path: Path, diff_ids: list[object]
+) -> None:
+    (tmp_path / "c.json").write_text(json.dumps({"rootfs": {"diff_ids": diff_ids}}))
+    listed = [{"Config": "c.json", "Layers": ["c.json"] * len(diff_ids)}]
+    (tmp_path / "manifest.json").write_text(json.dumps(listed))
+    with pytest.raises(InvalidImage, match="diff_ids"):
+        archives.load(store, tmp_path, "shop:1")
+
+
+def test_other_users_cannot_reach_setuid_files_and_devices_of_an_image(
+    store: ImageStore, tmp_path: Path
+) -> None:
+    docker_archive(tmp_path / "shop.tgz", ["shop:1"])
+    (loaded,) = archives.load(store, tmp_path / "shop.tgz")
+    assert loaded.layers[0].parent.stat().st_mode & 0o077 == 0

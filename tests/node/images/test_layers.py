@@ -106,3 +106,19 @@ def test_a_damaged_archive_is_refused(tmp_path: Path) -> None:
     archive = gzip.compress(layer({"a": b"1" * 100_000}))
     with pytest.raises(InvalidImage, match="is damaged"):
         layers.unpack(io.BytesIO(archive[: len(archive) // 2]), tmp_path, [], "sha256:0")
+
+
+@pytest.mark.parametrize("name", [".wh...", ".wh..", ".wh."])
+def test_a_whiteout_cannot_remove_other_layers(tmp_path: Path, name: str) -> None:
+    with pytest.raises(InvalidImage, match="an entry called"):
+        unpack(tmp_path, {"a": b"1"}, {name: b""})
+    assert (tmp_path / "0/a").exists()
+
+
+def test_a_directory_replaced_by_a_link_changes_no_mode_outside(tmp_path: Path) -> None:
+    outside = tmp_path / "outside"
+    outside.mkdir(0o700)
+    (outside / "key").touch(0o600)
+    unpack(tmp_path, {"a": None, "a/key": None, "again": link("a", str(outside))})
+    modes = [stat.S_IMODE(path.stat().st_mode) for path in (outside, outside / "key")]
+    assert modes == [0o700, 0o600]

@@ -46,3 +46,14 @@ def test_a_name_that_the_image_does_not_know_is_refused(
 
 def test_an_image_without_such_files_knows_numbers(tmp_path: Path) -> None:
     assert find_user([tmp_path], "7") == User(7)
+
+
+def test_a_number_is_never_taken_for_a_name(layers: list[Path]) -> None:
+    (layers[0] / "etc/passwd").write_text("1000:x:0:0::/:\nbroken:x:1000:x::/:\n")
+    (layers[0] / "etc/group").write_text("1001:x:0:\n")
+    assert find_user(layers, "1000:1001") == User(1000, 1001)
+
+
+def test_a_link_does_not_lead_to_the_files_of_the_node(layers: list[Path], tmp_path: Path) -> None:
+    (tmp_path / "etc").symlink_to(layers[0] / "etc")
+    assert find_user([tmp_path], "101") == User(101)
