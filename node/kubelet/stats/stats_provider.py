@@ -94,6 +94,9 @@ class StatsProvider:
         return found
 
     def _pod(self, stats: cri.PodSandboxStats) -> Object:
+        if self._config.cgroup_parent:  # containerd would report all of that as each pod's.
+            for part in ("cpu", "memory"):
+                stats.linux.ClearField(part)
         started = {}
         if runtime := self._cache.pod(stats.attributes.metadata.uid):
             started = {each.id: each.created_at for each in runtime.sandboxes}
