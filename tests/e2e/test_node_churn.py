@@ -1,12 +1,15 @@
 """A node's processes are killed at random while pods come and go.
 
 Every pod notes each of its starts in a ledger on the host, so that the API can be checked against
-what really ran. The agent is the kubelet and the CRI server.
+what really ran.
 """
 
 import asyncio
+import contextlib
 import os
 import signal
+import socket
+import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 from random import Random
@@ -19,20 +22,90 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.runtime.shim.process_files import ProcessFiles
 from podling.testing.cluster import TestCluster
+from tests.e2e.shell import PODLING
 from tests.node.runtime.launched import marked
 from tests.waiting import until
 
-pytestmark = pytest.mark.podling(fresh=True, replicas=1, nodes=1)
-
-AGENT, SHIM = "node-1", "node-1-shim"
+NODE, SHIM = "node-1", "node-1-shim"
 LOST = (255, "ContainerStatusUnknown")
+
+
+class ClusterNode:
+    """A node of `podling up`: kubelet and runtime are one process, the agent."""
+
+    agents: tuple[str, ...] = (NODE,)
+
+    def __init__(self, cluster: TestCluster) -> None:
+        self.cluster = cluster
+        self.data = cluster.launcher.layout.data(NODE)
+        self.shim_state = self.data / "shim"
+
+    async def kill_and_restart(self, names: list[str]) -> None:
+        for name in names:
+            pid = self.cluster.launcher.pid(name)
+            assert pid is not None, f"{name} died by itself"
+            os.kill(pid, signal.SIGKILL)
+        await until(lambda: not any(map(self.cluster.launcher.pid, names)), "them to die")
+        self.cluster.up()
+
+
+class StandaloneNode(ClusterNode):
+    """`podling kubelet` on `podling runtime`."""
+
+    agents = ("runtime", "kubelet")
+
+    def __init__(self, cluster: TestCluster) -> None:
+        super().__init__(cluster)
+        self.shim_state = self.data / "runtime" / "shim"
+        self._socket = self.data / "runtime" / "cri.sock"
+        self._address = cluster.launcher.load().api_address
+        self._processes: dict[str, subprocess.Popen[bytes]] = {}
+
+    async def kill_and_restart(self, names: list[str]) -> None:
+        for name in names:
+            if name == SHIM:
+                os.kill(_server_of(self._socket.with_name("shim.sock")), signal.SIGKILL)
+            else:
+                self._processes[name].kill()
+        # The runtime exits when its shim has died.
+        for name in {"runtime" if name == SHIM else name for name in names}:
+            self._processes.pop(name).wait()
+        self._start("runtime", self.data)
+        await until(lambda: _accepts(socket.AF_UNIX, str(self._socket)), "the runtime")
+        self._start(
+            "kubelet", self.cluster.launcher.layout.root, f"--hostname-override={NODE}",
+            f"--container-runtime-endpoint=unix://{self._socket}", f"--node-ip={self._address}",
+            f"--root-dir={self.data}/kubelet", f"--log-dir={self.data}/log",
+            "--shutdown-grace-period=0s", "--shutdown-grace-period-critical-pods=0s",
+        )  # fmt: skip
+        await until(lambda: _accepts(socket.AF_INET, (self._address, 10250)), "the kubelet")
+
+    def close(self) -> None:
+        for process in self._processes.values():
+            process.terminate()
+            process.wait()
+
+    def _start(self, name: str, directory: Path, *flags: str) -> None:
+        if name not in self._processes:
+            self._processes[name] = subprocess.Popen([PODLING, name, "--dir", directory, *flags])
+
+
+def _accepts(family: int, address: str | tuple[str, int]) -> bool:
+    with socket.socket(family) as connection:
+        return not connection.connect_ex(address)
+
+
+def _server_of(path: Path) -> int:
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(path))
+        return connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED)
 
 
 class Churn:
     """Pods `job-N` run once and exit with N modulo 100; pods `server-N` run until deleted."""
 
-    def __init__(self, cluster: TestCluster, client: Client, ledger: Path) -> None:
-        self.cluster = cluster
+    def __init__(self, node: ClusterNode, client: Client, ledger: Path) -> None:
+        self.node = node
         self._client = client
         self._ledger = ledger
         self._rng = Random(1)
@@ -54,7 +127,7 @@ class Churn:
             "volumeMounts": [{"name": "ledger", "mountPath": path}],
         }
         spec = {
-            "nodeName": AGENT,
+            "nodeName": NODE,
             "restartPolicy": "Always" if kind == "server" else "Never",
             "terminationGracePeriodSeconds": 1,
             "tolerations": [{"operator": "Exists"}],
@@ -75,14 +148,8 @@ class Churn:
         for kind in ("job", "server", "job", "job", "server", "job"):
             await self.create(kind)
         await asyncio.sleep(self._rng.expovariate(8))  # Chooses the moment; waits for nothing.
-        launcher = self.cluster.launcher
         chosen = self._rng.sample(victims, self._rng.randint(1, len(victims)))
-        for name in chosen:
-            pid = launcher.pid(name)
-            assert pid is not None, f"{name} died by itself"
-            os.kill(pid, signal.SIGKILL)
-        await until(lambda: not any(map(launcher.pid, chosen)), "them to die")
-        self.cluster.up()
+        await self.node.kill_and_restart(chosen)
 
     async def settled(self) -> dict[str, Object]:
         """Wait until jobs have ended and each server runs once; returns the container statuses."""
@@ -117,11 +184,13 @@ class Churn:
         for name in list(self._wanted):
             await self.delete(name)
         await self.settled()
-        data = self.cluster.launcher.layout.data(AGENT)
-        kept = ("runtime/sandboxes", "shim/processes", "kubelet/pods", "log/pods", "log/containers")
-        for folder in kept:
-            await until(lambda: not os.listdir(data / folder), f"{folder} to be empty")  # noqa: B023
-        cgroups = ProcessFiles(data / "shim").load_cgroup().values()
+        folders = [*self.node.data.glob("runtime/**/sandboxes"), self.node.shim_state / "processes"]
+        folders += [
+            self.node.data / name for name in ("kubelet/pods", "log/pods", "log/containers")
+        ]
+        for folder in folders:
+            await until(lambda: not os.listdir(folder), f"{folder} to be empty")  # noqa: B023
+        cgroups = ProcessFiles(self.node.shim_state).load_cgroup().values()
         assert not [
             name for path in cgroups for name in os.listdir(path) if name.startswith("pod-")
         ]
@@ -136,12 +205,29 @@ def _is_settled(pod: Object) -> bool:
 @pytest.fixture
 async def churn(podling_cluster: TestCluster, tmp_path: Path) -> AsyncIterator[Churn]:
     async with podling_cluster.client() as client:
-        yield Churn(podling_cluster, client, tmp_path)
+        if podling_cluster.launcher.load().nodes:
+            yield Churn(ClusterNode(podling_cluster), client, tmp_path)
+            return
+        with contextlib.closing(StandaloneNode(podling_cluster)) as node:
+            await node.kill_and_restart([])
+            yield Churn(node, client, tmp_path)
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(8, marks=pytest.mark.slow)])
+ONE_NODE = pytest.mark.podling(fresh=True, replicas=1, nodes=1)
+NO_NODE = pytest.mark.podling(fresh=True, replicas=1, nodes=0, network="loopback")
+SLOW = pytest.mark.slow, pytest.mark.timeout(900)
+
+
+@pytest.mark.parametrize(
+    "rounds",
+    [
+        pytest.param(1, marks=ONE_NODE, id="short"),
+        pytest.param(8, marks=[ONE_NODE, *SLOW], id="long"),
+        pytest.param(4, marks=[NO_NODE, *SLOW], id="standalone"),
+    ],
+)
 async def test_no_pod_is_lost_duplicated_or_orphaned(churn: Churn, rounds: int) -> None:
-    for victims in ([AGENT], [AGENT, SHIM]):
+    for victims in ([*churn.node.agents], [*churn.node.agents, SHIM]):
         for _ in range(rounds):
             for _ in range(3):
                 await churn.kill_amid_changes(victims)
@@ -149,12 +235,13 @@ async def test_no_pod_is_lost_duplicated_or_orphaned(churn: Churn, rounds: int) 
     await churn.check_nothing_is_left()
 
 
+@ONE_NODE
 async def test_down_and_up_count_as_one_restart(churn: Churn) -> None:
     for _ in range(8):
         await churn.create("server")
     await churn.settled()
-    churn.cluster.launcher.down(purge=False)
-    churn.cluster.up()
+    churn.node.cluster.launcher.down(purge=False)
+    churn.node.cluster.up()
     while not all(status["restartCount"] for status in (await churn.settled()).values()):
         await asyncio.sleep(0.1)
     for name, status in (await churn.settled()).items():
