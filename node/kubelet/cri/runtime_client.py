@@ -3,8 +3,10 @@
 Nothing is decided here and nothing is tried again. Every failed call raises RuntimeCallError.
 """
 
+import asyncio
 import contextlib
 import math
+from collections import defaultdict
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -25,6 +27,9 @@ MAX_MESSAGE = 32 * 1024 * 1024
 """Bytes: two outputs of ExecSync at their limit."""
 SLOW_CALL = 120.0
 """Seconds for calls that create or remove something (upstream's runtimeRequestTimeout)."""
+PARALLEL = 8
+"""Calls of each costly kind at a time. Hundreds at once would run into their deadlines, and keep an
+agent that has its runtime in the same process from renewing its lease."""
 STOP_MARGIN = 15.0
 """Seconds that stopping a container may take beyond its grace period."""
 
@@ -92,6 +97,7 @@ class RuntimeClient:
         """
         self._clock = clock
         self._timeout = call_timeout
+        self._turns = defaultdict[str, asyncio.Semaphore](lambda: asyncio.Semaphore(PARALLEL))
         self._channel = _connect(socket) if isinstance(socket, str) else socket
         self._runtime = api_pb2_grpc.RuntimeServiceStub(self._channel)
         self._images = api_pb2_grpc.ImageServiceStub(self._channel)
@@ -140,9 +146,10 @@ class RuntimeClient:
     async def run_sandbox(self, config: cri.PodSandboxConfig, handler: str = "") -> str:
         """Make a sandbox; returns its id."""
         request = cri.RunPodSandboxRequest(config=config, runtime_handler=handler)
-        answer = await _checked(
-            "RunPodSandbox", self._runtime.RunPodSandbox(request, timeout=SLOW_CALL)
-        )
+        async with self._turns["RunPodSandbox"]:
+            answer = await _checked(
+                "RunPodSandbox", self._runtime.RunPodSandbox(request, timeout=SLOW_CALL)
+            )
         return answer.pod_sandbox_id
 
     async def snapshot(self, sandbox_id: str) -> Snapshot | None:
@@ -198,13 +205,17 @@ class RuntimeClient:
 
     async def stop_sandbox(self, sandbox_id: str) -> None:
         request = cri.StopPodSandboxRequest(pod_sandbox_id=sandbox_id)
-        await _checked("StopPodSandbox", self._runtime.StopPodSandbox(request, timeout=SLOW_CALL))
+        async with self._turns["StopPodSandbox"]:
+            await _checked(
+                "StopPodSandbox", self._runtime.StopPodSandbox(request, timeout=SLOW_CALL)
+            )
 
     async def remove_sandbox(self, sandbox_id: str) -> None:
         request = cri.RemovePodSandboxRequest(pod_sandbox_id=sandbox_id)
-        await _checked(
-            "RemovePodSandbox", self._runtime.RemovePodSandbox(request, timeout=SLOW_CALL)
-        )
+        async with self._turns["RemovePodSandbox"]:
+            await _checked(
+                "RemovePodSandbox", self._runtime.RemovePodSandbox(request, timeout=SLOW_CALL)
+            )
 
     async def image(self, image: cri.ImageSpec) -> cri.Image | None:
         """An image that is present; None if it is not."""
@@ -254,7 +265,10 @@ class RuntimeClient:
 
     async def start_container(self, container_id: str) -> None:
         request = cri.StartContainerRequest(container_id=container_id)
-        await _checked("StartContainer", self._runtime.StartContainer(request, timeout=SLOW_CALL))
+        async with self._turns["StartContainer"]:
+            await _checked(
+                "StartContainer", self._runtime.StartContainer(request, timeout=SLOW_CALL)
+            )
 
     async def never_started(self, container_id: str) -> bool:
         request = cri.ContainerStatusRequest(container_id=container_id)
