@@ -119,11 +119,13 @@ def fork() -> int:
     """As `os.fork`, but the child has all signals blocked and collects no garbage.
 
     Its signals would reach the parent's wake-up pipe, and a collection would copy most pages.
+    Python's at-fork hooks are skipped: the shim has one thread, and they cost a third of a fork.
     """
     before, pid = ctypes.create_string_buffer(128), -1
     _libc.pthread_sigmask(signal.SIG_BLOCK, b"\xff" * 128, before)
     try:
-        pid = os.fork()
+        pid = int(_libc.fork())
+        _check(min(pid, 0), "fork")
     finally:
         if pid == 0:
             gc.disable()
