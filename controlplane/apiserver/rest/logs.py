@@ -197,6 +197,7 @@ def node_address(node: Object) -> NodeAddress:
     if not host or not port:
         raise errors.ServiceUnavailable(
             f"node {meta.name(node)} has not reported where its agent can be reached"
+            " (a hollow node never does)"
         )
     return NodeAddress(meta.name(node), host, port)
 

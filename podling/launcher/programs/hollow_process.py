@@ -21,7 +21,6 @@ from podling.launcher import tls
 from podling.launcher.cluster_file import HOLLOW_LABEL, Cluster
 from podling.launcher.layout import Layout
 from podling.launcher.private_files import write_private
-from podling.launcher.timings import PROFILES
 from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
 
 log = logging.getLogger(__name__)
@@ -51,9 +50,8 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     stop = Shutdown()
-    config = HollowNodesConfig(
-        cluster.hollow_node_names, HOLLOW_LABEL, PROFILES[cluster.timings].node_lease_renew_interval
-    )
+    # Upstream's leases, whatever the timings: a burst of pods can delay renewals by seconds.
+    config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL)
     transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
     client = _EventsLast(transport, user_agent=f"kubelet/{name}")
     nodes = HollowNodes(config, client, system_wall_clock, ids.system_rng(), stop.fail)

@@ -1,0 +1,26 @@
+import asyncio
+
+from podling.kube import kinds
+from podling.kube.objects import conditions
+from podling.simulate.cluster.user import User
+from tests.controlplane.controllers.simulated import simulated
+
+
+@simulated(heartbeat=20)
+async def test_a_lease_that_lasts_longer_than_the_grace_period_is_given_its_time(
+    user: User,
+) -> None:
+    """The grace period is 100 s here."""
+
+    async def ready() -> str:
+        return conditions.status_of(await user.client.get(kinds.NODE, "slow"), "Ready")
+
+    named = {"metadata": {"name": "slow"}}
+    status = {"conditions": [{"type": "Ready", "status": "True"}]}
+    await user.client.create(kinds.NODE, {**named, "status": status})
+    lease = {**named, "spec": {"leaseDurationSeconds": 200}}
+    await user.client.create(kinds.LEASE, lease, "kube-node-lease")
+    await asyncio.sleep(190)
+    assert await ready() == "True"
+    await asyncio.sleep(20)
+    assert await ready() == "Unknown"
