@@ -12,6 +12,9 @@ Object = dict[str, Any]
 
 _NOTHING: Mapping[str, Any] = {}
 
+MIRROR = "kubernetes.io/config.mirror"
+"""The annotation of a pod that only shows a static pod in the API."""
+
 
 def metadata(obj: Mapping[str, Any]) -> Mapping[str, Any]:
     """The metadata, empty where there is none. Not to be written to."""

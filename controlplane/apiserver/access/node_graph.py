@@ -12,9 +12,9 @@ from collections import Counter
 from collections.abc import Iterable
 
 from podling.controlplane.apiserver.access import pod_references
-from podling.controlplane.apiserver.access.pod_references import MIRROR, Reference
+from podling.controlplane.apiserver.access.pod_references import Reference
 from podling.kube.objects import meta
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 
 NAMING = {
     "VolumeAttachment": "volumeattachments.storage.k8s.io",

@@ -17,10 +17,9 @@ from podling.controlplane.apiserver.access import authn, pod_references
 from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.access.authz import Objects, kind_of
 from podling.controlplane.apiserver.access.node_authorizer import LEASE_NAMESPACE
-from podling.controlplane.apiserver.access.pod_references import MIRROR
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 
 CREATE, UPDATE, DELETE = "CREATE", "UPDATE", "DELETE"
 

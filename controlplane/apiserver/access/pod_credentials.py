@@ -17,9 +17,8 @@ from podling.controlplane.apiserver.access.node_restriction import (
     forbidden,
     node_of,
 )
-from podling.controlplane.apiserver.access.pod_references import MIRROR
 from podling.kube.objects import errors, meta
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 
 
 def check(write: Write, objects: Objects, authorizer: Authorizer) -> None:

@@ -6,9 +6,6 @@ from typing import NamedTuple
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
-MIRROR = "kubernetes.io/config.mirror"
-"""Annotation of a pod that only shows what a node runs by itself."""
-
 _SECRET_REFS = ("cephfs", "cinder", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos")
 """Volume types with a `secretRef`."""
 _CSI_SECRETS = ("nodePublishSecretRef", "nodeStageSecretRef", "nodeExpandSecretRef")

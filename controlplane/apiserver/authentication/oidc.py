@@ -53,6 +53,8 @@ class OidcTokens:
         return bool(claims.get("iss") == self._config.issuer_url)
 
     async def _key(self, name: str | None) -> jwt.PyJWK:
+        if name in self._keys:  # A fetch for a forged token must not delay valid ones.
+            return self._keys[name]
         async with self._looking:
             now = asyncio.get_running_loop().time()
             if name not in self._keys and now - self._looked >= REFRESH:

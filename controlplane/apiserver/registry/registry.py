@@ -55,8 +55,8 @@ from podling.kube.objects.meta import Object
 from podling.kube.patches import managed_fields, manager_entries
 from podling.kube.patches.field_sets import EMPTY
 
-ATTEMPTS = 5
-"""Attempts at a change that meets conflicts; kube-apiserver's figure for patches."""
+ATTEMPTS = 1000
+"""Of a change that loses races. Clients do not retry a patch: upstream tries until its timeout."""
 VALUES_MAX = 30_000
 """In an object that is stored, defaults included: who watches it parses it in 10 ms. A body may
 have more, so that every object that is read can be sent back."""

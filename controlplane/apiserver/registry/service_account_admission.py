@@ -12,14 +12,13 @@ from podling.controlplane.apiserver.registry.admission import CREATE, Admission
 from podling.controlplane.apiserver.registry.existing import Existing
 from podling.kube.kinds import POD
 from podling.kube.objects import errors, generated_names, meta
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 
 DEFAULT = "default"
 TOKEN_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount"
 VOLUME_PREFIX = "kube-api-access-"
 TOKEN_SECONDS = 3607
 """An hour, and a few seconds that mark a token which was mounted by default."""
-MIRROR = "kubernetes.io/config.mirror"
 ENFORCE_SECRETS = "kubernetes.io/enforce-mountable-secrets"
 LOOKS, PAUSE = 40, 0.05
 """How often, and after how many seconds each, a new namespace's default account is looked for."""

@@ -227,7 +227,10 @@ class RestSubresources:
             if not finalizers:
                 spec.pop("finalizers")
             metadata = {**old["metadata"], "resourceVersion": version or meta.resource_version(old)}
-            return {**old, "metadata": metadata, "spec": spec}
+            new = {**old, "metadata": metadata, "spec": spec}
+            if wrong := request.stored.strategy.validate_update(new, old):
+                raise errors.Invalid(kind=request.kind, name=request.name, errors=wrong)
+            return new
 
         updated = await self._registry.update(
             request.stored, "", request.name, change, call, subresource="finalize"

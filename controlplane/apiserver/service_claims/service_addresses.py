@@ -148,12 +148,28 @@ class ServiceAddresses:
         wanted, had = address_of(new), address_of(old)
         if wanted and wanted == had:
             return Nothing()
+        self._choose_family(new)
         if dry_run:
             return Nothing()
         address = wanted or await self._draw(new)
         mine = not wanted or await self._take(wanted, new)
         spec["clusterIP"], spec["clusterIPs"] = address, [address]
         return _Taken(self._claims, new, address if mine else "", had)
+
+    def _choose_family(self, service: Object) -> None:
+        """The cluster has one. Raises errors.Invalid if the Service needs another."""
+        spec, family = service["spec"], f"IPv{self._range.network.version}"
+        requested = spec.get("ipFamilies") or []
+        if spec.get("ipFamilyPolicy") == "RequireDualStack":
+            text = "this cluster is not configured for dual-stack services"
+            wrong = FieldError.invalid("spec.ipFamilyPolicy", "RequireDualStack", text)
+        elif "IPv6" in requested and family != "IPv6":  # IPv4 may be just the strategy's default
+            path = f"spec.ipFamilies[{requested.index('IPv6')}]"
+            wrong = FieldError.invalid(path, "IPv6", "not configured on this cluster")
+        else:
+            spec["ipFamilies"] = [family]
+            return
+        raise errors.Invalid(kind=SERVICE, name=meta.name(service), errors=[wrong])
 
     async def released(self, old: Object) -> None:
         address = address_of(old)

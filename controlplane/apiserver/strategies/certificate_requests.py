@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.strategies import pem_blocks
 from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.filling import section
+from podling.controlplane.apiserver.strategies.metadata_validation import validate_metadata
 from podling.controlplane.apiserver.strategies.rules import (
     check,
     each,
@@ -32,6 +33,7 @@ from podling.controlplane.apiserver.strategies.value_rules import (
     value,
     values,
 )
+from podling.kube.kinds import CERTIFICATE_SIGNING_REQUEST
 from podling.kube.objects import conditions, names, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -165,6 +167,7 @@ def approve(new: Object, old: Object, now: float) -> list[FieldError]:
     new["status"] = {**(old.get("status") or {})}
     restore(new["status"], {"conditions": given} if given else {}, "conditions")
     errors = check(_CONDITIONS, new["status"], "status")
+    errors += validate_metadata(new, CERTIFICATE_SIGNING_REQUEST, names.path_segment_errors)
     return errors + _validate_decided(new, old, may_decide=True)
 
 

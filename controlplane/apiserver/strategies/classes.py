@@ -52,6 +52,7 @@ def _system_error(name: str, value: int, is_default: bool) -> str:
 
 
 class RuntimeClassStrategy(DeclaredStrategy):
+    allow_create_on_update = True
     allow_unconditional_update = False
     immutable = ("handler",)
 

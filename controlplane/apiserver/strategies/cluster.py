@@ -22,8 +22,9 @@ class NamespaceStrategy(BaseStrategy):
         return names.dns_label_errors(name)
 
     def default(self, obj: Object) -> None:
+        """Selectors trust the label with the name, so a client's value is overwritten."""
         if name := meta.name(obj):
-            section(section(obj, "metadata"), "labels").setdefault(NAME_LABEL, name)
+            section(section(obj, "metadata"), "labels")[NAME_LABEL] = name
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         finalizers = section(obj, "spec").setdefault("finalizers", [])
@@ -61,7 +62,12 @@ class NodeStrategy(BaseStrategy):
     status_metadata = ("annotations", "labels")
 
     def default(self, obj: Object) -> None:
-        section(obj, "spec")
+        spec = section(obj, "spec")
+        first = (spec.get("podCIDRs") or [""])[0]
+        if spec.get("podCIDR") and spec["podCIDR"] != first:
+            spec["podCIDRs"] = [spec["podCIDR"]]
+        elif first:
+            spec["podCIDR"] = first
         status = section(obj, "status")
         if status.get("capacity") and not status.get("allocatable"):
             status["allocatable"] = dict(status["capacity"])
@@ -85,7 +91,11 @@ class NodeStrategy(BaseStrategy):
             if key in seen:
                 errors.append(FieldError.duplicate(f"spec.taints[{index}]", taint))
             seen.add(key)
-        for index, network in enumerate(spec.get("podCIDRs") or ()):
+        networks = spec.get("podCIDRs") or ()
+        if len(networks) > len({":" in network for network in networks}):
+            text = "may specify no more than one CIDR for each IP family"
+            errors.append(FieldError.invalid("spec.podCIDRs", networks, text))
+        for index, network in enumerate(networks):
             errors += ip_validation.network(network, f"spec.podCIDRs[{index}]")
         return errors
 

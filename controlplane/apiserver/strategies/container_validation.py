@@ -177,7 +177,7 @@ def _validate_container(container: Object, path: str, context: PodContext) -> li
     ):
         errors += values_validation.one_of(container, field, choices, path)
     errors += _validate_ports(container, path)
-    errors += environment_validation.validate_environment(container, path)
+    errors += environment_validation.validate_environment(container, path, context.volumes)
     errors += validate_mounts(container, path, context.volumes)
     errors += validate_devices(container, path, context.volumes)
     resources = container.get("resources") or {}

@@ -1,7 +1,10 @@
 """Validation of a container's environment: `env` and `envFrom`."""
 
 import re
+from collections.abc import Mapping
 
+from podling.controlplane.apiserver.strategies.mount_validation import without_steps_back
+from podling.controlplane.apiserver.strategies.rules import check, required
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -22,13 +25,20 @@ _NO_SOURCE = (
     "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` "
     "or `fileKeyRef`"
 )
+_CPU_DIVISORS = ("1m", "1")
+_BYTE_DIVISORS = ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei")
 _TWO_SOURCES = "may not have more than one field specified at a time"
 
 
-def validate_environment(container: Object, path: str) -> list[FieldError]:
+def validate_environment(
+    container: Object, path: str, volumes: Mapping[str, Object]
+) -> list[FieldError]:
+    """`volumes` are the pod's, by name."""
     errors: list[FieldError] = []
     for index, variable in enumerate(container.get("env") or ()):
         errors += _validate_variable(variable, f"{path}.env[{index}]")
+        if file := (variable.get("valueFrom") or {}).get("fileKeyRef"):
+            errors += _validate_file(file, f"{path}.env[{index}].valueFrom.fileKeyRef", volumes)
     for index, source in enumerate(container.get("envFrom") or ()):
         errors += _validate_source_of_many(source, f"{path}.envFrom[{index}]")
     return errors
@@ -67,6 +77,17 @@ def _validate_value_from(source: Object, path: str) -> list[FieldError]:
     return []
 
 
+def _validate_file(reference: Object, path: str, volumes: Mapping[str, Object]) -> list[FieldError]:
+    errors = check((required("key"), required("path")), reference, path)
+    errors += without_steps_back(reference.get("path") or "", f"{path}.path")
+    name, where = reference.get("volumeName") or "", f"{path}.volumeName"
+    if name not in volumes:
+        errors.append(FieldError.not_found(where, name))
+    elif volumes[name].get("emptyDir") is None:
+        errors.append(FieldError.invalid(where, name, "referenced volume must be of type emptyDir"))
+    return errors
+
+
 def validate_pod_field(
     reference: Object, path: str, supported: tuple[str, ...]
 ) -> list[FieldError]:
@@ -74,6 +95,9 @@ def validate_pod_field(
     field = reference.get("fieldPath") or ""
     if not field:
         return [FieldError.required(f"{path}.fieldPath")]
+    if (version := reference.get("apiVersion") or "v1") != "v1":
+        text = f"error converting fieldPath: unsupported pod version: {version}"
+        return [FieldError.invalid(f"{path}.fieldPath", field, text)]
     if _SUBSCRIPT.fullmatch(field) or field in supported:
         return []
     return [FieldError.not_supported(f"{path}.fieldPath", field, supported)]
@@ -85,8 +109,19 @@ def validate_resource_field(reference: Object, path: str) -> list[FieldError]:
     if not resource:
         return [FieldError.required(f"{path}.resource")]
     if resource in RESOURCES or resource.startswith(("limits.hugepages-", "requests.hugepages-")):
-        return []
+        return _validate_divisor(reference.get("divisor") or "0", resource, f"{path}.divisor")
     return [FieldError.not_supported(f"{path}.resource", resource, RESOURCES)]
+
+
+def _validate_divisor(divisor: str, resource: str, path: str) -> list[FieldError]:
+    """Zero is how Go's clients leave it out."""
+    name = resource.partition(".")[2]
+    allowed = _CPU_DIVISORS if name == "cpu" else _BYTE_DIVISORS
+    if divisor == "0" or divisor in allowed:
+        return []
+    listed = (" and " if name == "cpu" else ", ").join(allowed)
+    text = f"only divisor's values {listed} are supported with the {name} resource"
+    return [FieldError.invalid(path, resource, text)]
 
 
 def _validate_key_reference(reference: Object, path: str) -> list[FieldError]:

@@ -19,6 +19,9 @@ NOT_NEGATIVE = "must be greater than or equal to 0"
 
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
+_STANDARD_FINALIZERS = ("kubernetes", ORPHAN, FOREGROUND)
+_STRICT_GROUPS = ("", "apps", "autoscaling", "batch", "networking.k8s.io", "storage.k8s.io")
+"""Groups in which every other finalizer needs a domain."""
 
 
 def validate_metadata(obj: Object, kind: Kind, name_rule: NameRule) -> list[FieldError]:
@@ -38,7 +41,7 @@ def validate_metadata(obj: Object, kind: Kind, name_rule: NameRule) -> list[Fiel
     errors += validate_labels(meta.labels(obj), "metadata.labels")
     errors += validate_annotations(meta.annotations(obj), "metadata.annotations")
     errors += _validate_owners(obj)
-    errors += _validate_finalizers(obj)
+    errors += _validate_finalizers(obj, kind)
     return errors
 
 
@@ -117,12 +120,18 @@ def _validate_owners(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _validate_finalizers(obj: Object) -> list[FieldError]:
+def _validate_finalizers(obj: Object, kind: Kind) -> list[FieldError]:
     path, finalizers = "metadata.finalizers", meta.finalizers(obj)
     errors = [
         FieldError.invalid(path, finalizer, text)
         for finalizer in finalizers
         for text in names.qualified_name_errors(finalizer)
+    ]
+    text = "name is neither a standard finalizer name nor is it fully qualified"
+    errors += [
+        FieldError.invalid(f"{path}[{index}]", name, text)
+        for index, name in enumerate(finalizers)
+        if "/" not in name and name not in _STANDARD_FINALIZERS and kind.group in _STRICT_GROUPS
     ]
     if ORPHAN in finalizers and FOREGROUND in finalizers:
         text = f"finalizer {ORPHAN} and {FOREGROUND} cannot be both set"

@@ -51,6 +51,18 @@ def default_pod(pod: Object) -> None:
             if spec.get("hostNetwork"):
                 _host_ports_from_ports(container)
     _requests_of_all(spec)
+    if spec["terminationGracePeriodSeconds"] < 0:
+        spec["terminationGracePeriodSeconds"] = 1
+    _default_pod_ips(pod.get("status") or {})
+
+
+def _default_pod_ips(status: Object) -> None:
+    """`podIP` is the first of `podIPs`; where they differ it wins, for older clients."""
+    first = (status.get("podIPs") or [{}])[0].get("ip")
+    if status.get("podIP") and status["podIP"] != first:
+        status["podIPs"] = [{"ip": status["podIP"]}]
+    elif first:
+        status["podIP"] = first
 
 
 def default_pod_template(template: Object) -> None:

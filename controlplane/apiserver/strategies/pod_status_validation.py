@@ -19,7 +19,7 @@ _STATUSES = {
 
 def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
-    errors = check(_RULES, status, "status")
+    errors = check(_RULES, status, "status") + _claim_errors(status, old.get("spec") or {})
     nominated = status.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         path = "status.nominatedNodeName"
@@ -59,14 +59,17 @@ def _addresses(single: str) -> Rule:
     return rule
 
 
-def _both(status: Object, path: str) -> list[FieldError]:
-    if bool(status.get("podIP")) == bool(status.get("podIPs")):
-        return []
-    text = "podIP and podIPs must either both be set or both be unset"
-    return [FieldError.invalid(f"{path}.podIPs", status.get("podIPs"), text)]
+def _claim_errors(status: Object, spec: Object) -> list[FieldError]:
+    known = {claim.get("name") for claim in spec.get("resourceClaims") or ()}
+    text = "must match the name of an entry in `spec.resourceClaims`"
+    return [
+        FieldError.invalid(f"status.resourceClaimStatuses[{index}].name", claim.get("name"), text)
+        for index, claim in enumerate(status.get("resourceClaimStatuses") or ())
+        if claim.get("name") not in known
+    ]
 
 
-_RULES = (_generation, _addresses("podIP"), _addresses("hostIP"), _both)
+_RULES = (_generation, _addresses("podIP"), _addresses("hostIP"))
 
 
 def _transition_errors(status: Object, before: Object, spec: Object) -> list[FieldError]:

@@ -11,10 +11,9 @@ from podling.controlplane.apiserver.strategies.rules import same
 from podling.controlplane.apiserver.strategies.strategy import Part
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 from podling.kube.objects.qos import qos_class
 
-MIRROR = "kubernetes.io/config.mirror"
 _RESIZED = ("cpu", "memory")
 _LISTS = ("containers", "initContainers")
 

@@ -53,8 +53,8 @@ def _without_allowed(new: Object, old: Object, field: str) -> object:
         if field == "nodeSelector":
             return old.get(field) or None
         if field == "affinity":
-            nodes = (old.get(field) or {}).get("nodeAffinity")
-            return {**(value or {}), **({"nodeAffinity": nodes} if nodes else {})} or None
+            nodes = {k: v for k, v in (old.get(field) or {}).items() if k == "nodeAffinity"}
+            return {k: v for k, v in (value or {}).items() if k != "nodeAffinity"} | nodes or None
     if field in ("containers", "initContainers") and value is not None:
         pairs = zip(value, old.get(field) or (), strict=True)
         return [container | {"image": before.get("image")} for container, before in pairs]

@@ -13,6 +13,9 @@ from podling.controlplane.apiserver.strategies.metadata_validation import (
     validate_labels,
     validate_template_metadata,
 )
+from podling.controlplane.apiserver.strategies.pod_annotation_validation import (
+    validate_pod_annotations,
+)
 from podling.controlplane.apiserver.strategies.pod_network_validation import validate_network
 from podling.controlplane.apiserver.strategies.pod_os_validation import validate_system
 from podling.controlplane.apiserver.strategies.resource_validation import (
@@ -44,6 +47,7 @@ def validate_pod_template(template: Object, path: str) -> list[FieldError]:
     """A PodTemplateSpec."""
     spec = template.get("spec") or {}
     errors = validate_template_metadata(template, f"{path}.metadata")
+    errors += validate_pod_annotations(template, f"{path}.annotations")
     errors += validate_pod_spec(spec, f"{path}.spec", is_pod=False)
     if spec.get("ephemeralContainers"):
         text = "ephemeral containers not allowed in pod template"

@@ -4,6 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy, restore
+from podling.controlplane.apiserver.strategies.pod_annotation_validation import (
+    validate_pod_annotation_update,
+    validate_pod_annotations,
+)
 from podling.controlplane.apiserver.strategies.pod_defaults import default_pod
 from podling.controlplane.apiserver.strategies.pod_status_validation import validate_pod_status
 from podling.controlplane.apiserver.strategies.pod_subresources import POD_PARTS
@@ -55,12 +59,14 @@ class PodStrategy(BaseStrategy):
         return [
             *super().validate(obj),
             *validate_pod_spec(spec, "spec", is_pod=True),
+            *validate_pod_annotations(obj, "metadata.annotations"),
             *_bare(spec, "spec"),
         ]
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         return [
             *super().validate_update(new, old),
+            *validate_pod_annotation_update(new, old),
             *validate_pod_spec_update(new.get("spec") or {}, old.get("spec") or {}),
         ]
 
@@ -72,7 +78,11 @@ class PodStrategy(BaseStrategy):
         _keep_observed(status, old.get("status") or {})
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        return [*super().validate_status(new, old), *validate_pod_status(new, old)]
+        return [
+            *super().validate_status(new, old),
+            *validate_pod_annotation_update(new, old),
+            *validate_pod_status(new, old),
+        ]
 
     def warnings(self, obj: Object) -> list[str]:
         return pod_warnings(obj)

@@ -11,6 +11,8 @@ from podling.kube.objects.meta import Object
 class RoleStrategy(BaseStrategy):
     """Of Role and ClusterRole."""
 
+    allow_create_on_update = True
+
     def name_errors(self, name: str) -> list[str]:
         return names.path_segment_errors(name)
 
@@ -20,6 +22,8 @@ class RoleStrategy(BaseStrategy):
 
 class RoleBindingStrategy(BaseStrategy):
     """Of RoleBinding and ClusterRoleBinding."""
+
+    allow_create_on_update = True
 
     def name_errors(self, name: str) -> list[str]:
         return names.path_segment_errors(name)

@@ -1,10 +1,18 @@
-"""Validation of a Service's spec. Source: kube-apiserver's `ValidateService`, texts included."""
+"""Validation of a Service. Source: kube-apiserver's `ValidateService`, texts included."""
 
 import contextlib
 from ipaddress import ip_address, ip_network
 
 from podling.controlplane.apiserver.strategies import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.metadata_validation import validate_labels
+from podling.controlplane.apiserver.strategies.rules import (
+    check,
+    each,
+    matches,
+    maybe_one_of,
+    value_at,
+)
+from podling.controlplane.apiserver.strategies.value_rules import unique
 from podling.controlplane.apiserver.strategies.values_validation import PROTOCOLS
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
@@ -16,6 +24,13 @@ HEADLESS = "None"
 TRAFFIC_POLICIES = ("Cluster", "Local")
 MAX_AFFINITY_SECONDS = 86400
 HEALTH_CHECK_PORT = "healthCheckNodePort"
+BALANCER_FIELDS = ("allocateLoadBalancerNodePorts", "loadBalancerClass", "loadBalancerSourceRanges")
+_RULES = (
+    unique("ipFamilies"),
+    maybe_one_of("trafficDistribution", "PreferClose", "PreferSameNode", "PreferSameZone"),
+    matches("loadBalancerClass", names.qualified_name_errors),
+    each("ports", matches("appProtocol", names.qualified_name_errors)),
+)
 
 
 def is_externally_accessible(spec: Object) -> bool:
@@ -39,7 +54,9 @@ def validate_service_spec(spec: Object) -> list[FieldError]:
     elif kind in (NODE_PORT, LOAD_BALANCER) and headless:
         text = f"may not be set to 'None' for {kind} services"
         errors.append(FieldError.invalid("spec.clusterIPs[0]", HEADLESS, text))
+    errors += check(_RULES, spec, "spec")
     errors += _validate_addresses(spec)
+    errors += _validate_families(spec)
     errors += _validate_load_balancer(spec)
     errors += _validate_affinity(spec)
     errors += _validate_ports(spec)
@@ -54,7 +71,10 @@ def validate_service_spec(spec: Object) -> list[FieldError]:
 
 
 def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
-    """The first cluster address, once given, stays."""
+    """The first cluster address, once given, stays; so does the class of a load balancer."""
+    name = new.get("loadBalancerClass")
+    if new.get("type") == old.get("type") == LOAD_BALANCER and name != old.get("loadBalancerClass"):
+        return [FieldError.invalid("spec.loadBalancerClass", name, "may not change once set")]
     if EXTERNAL_NAME in (new.get("type"), old.get("type")):
         return []
     before, after = old.get("clusterIPs") or [], new.get("clusterIPs") or []
@@ -64,6 +84,48 @@ def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
         text = "primary clusterIP can not be unset"
         return [FieldError.invalid("spec.clusterIPs[0]", after, text)]
     return [FieldError.invalid("spec.clusterIPs[0]", after, "may not change once set")]
+
+
+def validate_service_status(service: Object) -> list[FieldError]:
+    """The addresses of a load balancer."""
+    path = "status.loadBalancer.ingress"
+    if value_at(service, path) and value_at(service, "spec.type") != LOAD_BALANCER:
+        return [FieldError.forbidden(path, "may only be used when `spec.type` is 'LoadBalancer'")]
+    return each(path, _validate_ingress)(service, "")
+
+
+def _validate_ingress(ingress: Object, path: str) -> list[FieldError]:
+    errors = check(
+        (maybe_one_of("ipMode", "Proxy", "VIP"), matches("hostname", names.dns_subdomain_errors)),
+        ingress,
+        path,
+    )
+    if ingress.get("ip"):
+        errors += ip_validation.address(ingress["ip"], f"{path}.ip")
+    elif ingress.get("ipMode"):
+        text = "may not be specified when `ip` is not set"
+        errors.append(FieldError.forbidden(f"{path}.ipMode", text))
+    if ip_validation.parse_address(ingress.get("hostname") or ""):
+        text = "must be a DNS name, not an IP address"
+        errors.append(FieldError.invalid(f"{path}.hostname", ingress["hostname"], text))
+    return errors
+
+
+def _validate_families(spec: Object) -> list[FieldError]:
+    path, addresses = "spec.clusterIPs", spec.get("clusterIPs") or []
+    if HEADLESS in addresses:
+        text = "'None' must be the first and only value"
+        return [FieldError.invalid(path, addresses, text)] if len(addresses) > 1 else []
+    found = ["IPv6" if ":" in address else "IPv4" for address in addresses]
+    if len(found) > len(set(found)):
+        text = "may specify no more than one IP for each IP family"
+        return [FieldError.invalid(path, addresses, text)]
+    text = "expected an {} value as indicated by `ipFamilies[{}]`"
+    return [
+        FieldError.invalid(f"{path}[{index}]", addresses[index], text.format(family, index))
+        for index, family in enumerate((spec.get("ipFamilies") or [])[: len(found)])
+        if family != found[index]
+    ]
 
 
 def _validate_external_name(spec: Object) -> list[FieldError]:
@@ -105,7 +167,11 @@ def _validate_addresses(spec: Object) -> list[FieldError]:
 
 
 def _validate_load_balancer(spec: Object) -> list[FieldError]:
-    errors = []
+    errors = [
+        FieldError.forbidden(f"spec.{field}", "may only be used when `type` is 'LoadBalancer'")
+        for field in BALANCER_FIELDS
+        if spec.get(field) not in (None, []) and spec.get("type") != LOAD_BALANCER
+    ]
     if spec.get(HEALTH_CHECK_PORT) and not needs_health_check(spec):
         text = (
             "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"

@@ -2,7 +2,9 @@
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.filling import fill, fill_zero, items, section
+from podling.controlplane.apiserver.strategies.rules import value_at
 from podling.controlplane.apiserver.strategies.service_validation import (
+    BALANCER_FIELDS,
     EXTERNAL_NAME,
     HEADLESS,
     HEALTH_CHECK_PORT,
@@ -12,6 +14,7 @@ from podling.controlplane.apiserver.strategies.service_validation import (
     needs_health_check,
     validate_service_spec,
     validate_service_spec_update,
+    validate_service_status,
 )
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube.objects import names
@@ -28,7 +31,7 @@ class ServiceStrategy(BaseStrategy):
     has_status = True
 
     def name_errors(self, name: str) -> list[str]:
-        return names.rfc1035_label_errors(name)
+        return names.dns_label_errors(name)
 
     def default(self, obj: Object) -> None:
         spec = section(obj, "spec")
@@ -41,6 +44,9 @@ class ServiceStrategy(BaseStrategy):
             fill_zero(spec, "externalTrafficPolicy", "Cluster")
         if spec["type"] == LOAD_BALANCER:
             fill(spec, "allocateLoadBalancerNodePorts", True)
+            for ingress in value_at(obj, "status.loadBalancer.ingress") or ():
+                if ingress.get("ip"):
+                    fill(ingress, "ipMode", "VIP")
         if spec["type"] != EXTERNAL_NAME:
             fill(spec, "internalTrafficPolicy", "Cluster")
 
@@ -73,6 +79,9 @@ class ServiceStrategy(BaseStrategy):
             *super().validate_update(new, old),
             *validate_service_spec_update(new.get("spec") or {}, old.get("spec") or {}),
         ]
+
+    def validate_status(self, new: Object, old: Object) -> list[FieldError]:
+        return super().validate_status(new, old) + validate_service_status(new)
 
 
 def _default_affinity(spec: Object) -> None:
@@ -125,6 +134,10 @@ def _drop_what_the_type_forbids(new: Object, old: Object) -> None:
     """Changing the type clears the fields that only the old type has, unless they changed, too."""
     if new.get("type") == old.get("type"):
         return
+    if old.get("type") == LOAD_BALANCER:
+        for field in BALANCER_FIELDS:
+            if new.get(field) == old.get(field):
+                new.pop(field, None)
     if new.get("type") == EXTERNAL_NAME:
         for field in _FAMILY_FIELDS:
             if new.get(field) == old.get(field):

@@ -14,9 +14,8 @@ from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 
-MIRROR = "kubernetes.io/config.mirror"
 ORPHANED = ("DeletionByPodGC", "PodGC: node no longer exists")
 UNSCHEDULED = "(unscheduled)"
 """The key for pods that are deleted before they have a node; no node can have this name."""

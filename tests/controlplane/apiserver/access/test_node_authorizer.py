@@ -6,8 +6,8 @@ from hypothesis import strategies as st
 
 from podling.controlplane.apiserver.access.node_authorizer import NodeAuthorizer
 from podling.controlplane.apiserver.access.node_graph import NodeGraph
-from podling.controlplane.apiserver.access.pod_references import MIRROR, Reference
-from podling.kube.objects.meta import Object
+from podling.controlplane.apiserver.access.pod_references import Reference
+from podling.kube.objects.meta import MIRROR, Object
 from tests.controlplane.apiserver.access.attributes import attributes_of, user
 
 NODE = user("system:node:n1", "system:nodes")

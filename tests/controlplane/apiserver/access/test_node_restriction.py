@@ -9,10 +9,9 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from podling.controlplane.apiserver.access import node_restriction
-from podling.controlplane.apiserver.access.pod_references import MIRROR
 from podling.controlplane.apiserver.registry.admission import Admission
 from podling.kube.objects import errors
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 from tests.controlplane.apiserver.access.attributes import user
 from tests.controlplane.apiserver.access.writes import Existing, named, write
 

@@ -4,10 +4,9 @@ import pytest
 
 from podling.controlplane.apiserver.access import pod_credentials
 from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow
-from podling.controlplane.apiserver.access.pod_references import MIRROR
 from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects import errors
-from podling.kube.objects.meta import Object
+from podling.kube.objects.meta import MIRROR, Object
 from tests.controlplane.apiserver.access.rbac_objects import binding, role
 from tests.controlplane.apiserver.access.writes import Existing, named, write
 

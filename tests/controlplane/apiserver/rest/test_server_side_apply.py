@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.apiserver.storage.interface import GetResult
+from podling.controlplane.apiserver.storage.interface import WriteResult
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
@@ -172,19 +172,19 @@ async def test_nothing_is_made_by_applying_its_scale(api: Api) -> None:
 
 
 class YieldingStorage(MemoryStorage):
-    """Lets other requests run between a read and its result, as a real store does."""
+    """Lets other requests run before a write, as a real store does."""
 
-    async def get(self, key: bytes) -> GetResult:
-        result = await super().get(key)
+    async def put(self, key: bytes, value: bytes, **options: Any) -> WriteResult:
         await asyncio.sleep(0)
-        return result
+        return await super().put(key, value, **options)
 
 
 async def test_concurrent_applies_of_a_new_object_all_succeed() -> None:
     async with running_api(YieldingStorage()) as api:
-        replies = await asyncio.gather(*(apply(api, name, {name: "1"}) for name in "abc"))
-        assert sorted(reply.status for reply in replies) == [200, 200, 201]
-        assert set((await api.get(URL)).json["data"]) == {"a", "b", "c"}
+        managers = [f"m{number}" for number in range(20)]
+        replies = await asyncio.gather(*(apply(api, name, {name: "1"}) for name in managers))
+        assert sorted(reply.status for reply in replies) == [200] * 19 + [201]
+        assert set((await api.get(URL)).json["data"]) == set(managers)
 
 
 async def test_an_apply_with_a_uid_does_not_recreate_a_deleted_object(api: Api) -> None:

@@ -83,9 +83,9 @@ def test_mistakes_are_named_with_their_path(spec: Object, expected: list[str]) -
 
 def test_a_name_must_be_able_to_become_a_host_name() -> None:
     obj = service()
-    obj["metadata"]["name"] = "1st"
+    obj["metadata"]["name"] = "a_b"
     [error] = strategy.validate(created(obj))
-    assert "DNS-1035" in error.message
+    assert "RFC 1123" in error.message
 
 
 def test_an_update_that_leaves_out_what_was_allocated_keeps_it() -> None:
