@@ -39,6 +39,7 @@ _MAY_BE_LEFT_OUT = frozenset(
 )
 """Required by the published definitions, though kube-apiserver takes objects without them."""
 _CRD_TYPES = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1"
+_SCHEMA_TYPE = f"{_CRD_TYPES}.JSONSchemaProps"
 _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
     "io.k8s.api.core.v1.HTTPHeader": {"value": str},
     "io.k8s.api.core.v1.SleepAction": {"seconds": int},
@@ -48,6 +49,7 @@ _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
     f"{_CRD_TYPES}.CustomResourceDefinitionVersion": {"served": bool, "storage": bool},
 }
 """Required too, but Go decodes a missing one as its zero value, which is valid."""
+_IRREGULAR = frozenset({_SCHEMA_TYPE, *_ZERO_IF_LEFT_OUT})
 
 
 @dataclass(slots=True)
@@ -102,9 +104,8 @@ def unknown_field_texts(findings: Findings) -> list[str]:
 
 
 def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict: bool) -> None:
-    if kind.name in _ZERO_IF_LEFT_OUT and not findings.keep_empty:
-        zeros = _ZERO_IF_LEFT_OUT[kind.name]
-        obj.update({name: zero() for name, zero in zeros.items() if obj.get(name) is None})
+    if kind.name in _IRREGULAR:
+        _irregular(kind, obj, path, findings)
     fields = kind.fields
     gone: list[str] = []
     nulls: list[str] = []
@@ -135,10 +136,34 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
         del obj[name]
 
 
+def _irregular(kind: Type, obj: Object, path: _Path, findings: Findings) -> None:
+    """What Go's decoder does to a type beyond its published definition."""
+    if kind.name == _SCHEMA_TYPE:
+        _nested_schemas(obj, path, findings)
+    elif not findings.keep_empty:
+        zeros = _ZERO_IF_LEFT_OUT[kind.name]
+        obj.update({name: zero() for name, zero in zeros.items() if obj.get(name) is None})
+
+
+def _nested_schemas(obj: Object, path: _Path, findings: Findings) -> None:
+    """Keywords of a definition's schema that are unions, which the table knows as any value."""
+    for word, other in (("items", list), ("additionalProperties", bool)):
+        value = obj.get(word)
+        if value is None or type(value) is other is bool:
+            continue
+        # Go decodes these on their own, and drops unknown fields without a report.
+        for inner in value if other is list and isinstance(value, list) else [value]:
+            for error in check(_SCHEMA_TYPE, inner, keep_empty=findings.keep_empty).errors:
+                where = _text(((path, word), error.field))
+                findings.errors.append(FieldError(where, error.reason, error.message))
+
+
 def _require(kind: Type, obj: Object, path: _Path, findings: Findings) -> None:
     for name in kind.required:
-        # Null is how Go spells an empty list, so it counts as given.
-        if name not in obj and (kind.name, name) not in _MAY_BE_LEFT_OUT:
+        # Null is how Go spells an empty list, so it counts as given; not so for a string.
+        if obj.get(name) is not None or (name in obj and kind.fields[name].form is not _STRING):
+            continue
+        if (kind.name, name) not in _MAY_BE_LEFT_OUT:
             findings.errors.append(FieldError.required(_text((path, name))))
 
 

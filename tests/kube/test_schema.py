@@ -303,3 +303,15 @@ def test_values_are_completed_as_upstream_does(
 ) -> None:
     assert schema.check(f"io.k8s.{type_name}", given).errors == []
     assert given == stored
+
+
+def test_null_is_no_value_for_a_required_string() -> None:
+    (error,) = schema.check("io.k8s.api.core.v1.Container", {"name": None}).errors
+    assert str(error) == "name: Required value"
+
+
+@pytest.mark.parametrize("keyword", ["items", "additionalProperties"])
+@pytest.mark.parametrize("inner", [{"properties": 1}, "a", [1]])
+def test_nested_schemas_of_a_definition_are_type_checked(keyword: str, inner: object) -> None:
+    name = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps"
+    assert schema.check(name, {keyword: inner}).type_errors
