@@ -1,4 +1,4 @@
-"""HTTP connections that are handed over to another protocol (RFC 9110, section 7.8).
+"""HTTP connections that are upgraded to another protocol (RFC 9110, section 7.8).
 
     client --upgrade--> server A --the same upgrade--> server B
            <---101----           <--------101---------

@@ -95,7 +95,7 @@ class Bootstrap:
         self.done = asyncio.Event()
 
     async def run(self) -> None:
-        """Make what is missing, for ever; `done` is set when everything is there at first."""
+        """Keep creating what is missing; `done` is set when everything is there at first."""
         # The few small objects first: of servers that start together, only the one that creates
         # them goes on at once to the hundreds that follow.
         others_began = not any(map(self._is_missing, self._basics))

@@ -115,7 +115,7 @@ def handle_timeout_now(raft: Raft, message: TimeoutNow) -> None:
 
 
 def handle_transfer_request(raft: Raft, request: TransferRequest) -> None:
-    """Hand over to `request.target`, once it has the whole log (thesis 3.10)."""
+    """Transfer leadership to `request.target`, once it has the whole log (thesis 3.10)."""
     target = request.target or _most_up_to_date_voter(raft)
     if target == raft.id or target not in raft.configuration.voters:
         return
@@ -136,7 +136,7 @@ def resign(raft: Raft) -> None:
 
 
 def _most_up_to_date_voter(raft: Raft) -> int:
-    """The voter to hand over to: one that is reached and heard from, and whose log is longest."""
+    """The transferee: the reachable, active voter with the longest log."""
     voters = raft.configuration.voters - {raft.id}
     return max(voters, key=lambda voter: _fitness(raft.progress[voter], voter), default=NONE)
 

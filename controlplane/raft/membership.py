@@ -12,8 +12,8 @@ Only one change is under way at a time, and none before the leader has committed
 term: without that, two leaders could each have one that the other does not know, and majorities
 that do not meet (the flaw of the thesis's section 4.1, found in 2015).
 
-A change goes on while leadership is handed over: the next leader has its entry, and leaves a joint
-configuration like the one before would have. New changes are refused until the hand-over is done.
+A change goes on while leadership is transferred: the next leader has its entry, and leaves a joint
+configuration like the one before would have. New changes are refused until the transfer is done.
 """
 
 from dataclasses import replace
@@ -107,7 +107,7 @@ def conclude(raft: Raft) -> None:
     if not configuration.outgoing:
         resign(raft)
     elif raft.transfer_target == NONE:
-        # During a hand-over, one more entry would make the log of the next leader too short.
+        # During a transfer, one more entry would make the log of the next leader too short.
         left = replace(configuration, outgoing=frozenset())
         _append(raft, configuration_entry.encode(left))
 

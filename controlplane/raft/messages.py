@@ -56,7 +56,7 @@ class Refusal(IntEnum):
     """Why a leader, or a member without one, took nothing; the values are on the wire."""
 
     NOT_NOW = 0
-    """No leader, one that is new or hands over, or too much that waits to be committed."""
+    """No leader, one that is new or in a transfer, or too much that waits to be committed."""
     CHANGED = 1
     """The configuration that the change was meant for is not in force any more."""
     PENDING = 2
@@ -105,7 +105,7 @@ class VoteRequest(Message):
     last_term: int
     pre: bool = False
     force: bool = False
-    """A leader handed over, so stickiness to it does not count (thesis 3.10 and 4.2.3)."""
+    """A leadership transfer, so the leader's lease does not count (thesis 3.10 and 4.2.3)."""
 
 
 @dataclass(frozen=True, slots=True)

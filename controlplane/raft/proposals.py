@@ -26,7 +26,7 @@ class ProposalRefused(Exception):
 def append_commands(raft: Raft, commands: Sequence[bytes]) -> int:
     """LEADER: append `commands` to the log; return the index of the first.
 
-    Raises ProposalRefused, with nothing appended, while handing over or with too much uncommitted.
+    Raises ProposalRefused, with nothing appended, during a transfer or with too much uncommitted.
     """
     size = sum(map(len, commands)) + ENTRY_OVERHEAD * len(commands)
     check_takes(raft, size)

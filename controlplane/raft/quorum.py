@@ -1,4 +1,4 @@
-"""Who votes, and the arithmetic of majorities: pure functions of a configuration.
+"""Voters, and the arithmetic of majorities: pure functions of a configuration.
 
 A configuration is a value. In a joint one (Raft paper, section 6) a decision needs a majority of
 the incoming and one of the outgoing voters.

@@ -70,7 +70,7 @@ class Reads:
     index: int = 0
     """Commit index when that round began."""
     confirmed: set[int] = field(default_factory=set)
-    """Who has answered the round."""
+    """The members that have answered the round."""
 
 
 class Raft:
@@ -94,7 +94,7 @@ class Raft:
         self.flushed_commit = 0
         """LEADER: the commit index when messages were last sent."""
         self.transfer_target = NONE
-        """LEADER: to whom leadership is being handed over; proposals are refused meanwhile."""
+        """LEADER: to whom leadership is being transferred; proposals are refused meanwhile."""
         self.transfer_elapsed = 0
         """LEADER: ticks since that began."""
         self.reads = Reads()

@@ -195,7 +195,7 @@ class Driver:
             for message in messages:
                 if isinstance(message, ProposeRequest) and self._waits(patient=message.patient):
                     self._patient.append(message)
-                # Who cannot write is not to be elected.
+                # A member that cannot write must not be elected.
                 elif not (self.stalled and isinstance(message, TimeoutNow)):
                     self._node.step(message)
         except (AssertionError, UnknownConfiguration) as error:

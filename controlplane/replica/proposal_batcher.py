@@ -6,7 +6,7 @@ were answered are likely to ask again, one by one and within a moment: as many a
 waited for, for a fraction of what a commit takes.
 
     clients                     1 . . . 1 . . . 1         each asks again when it is answered
-    handed over, one client     1       1       1         nothing to gather
+    submitted, one client       1       1       1         nothing to gather
     sixteen, at once            1 15 1 15 1 15            the first goes alone, the others behind it
     sixteen, gathered           1 15 16 16 16 16
 """
@@ -28,7 +28,7 @@ class ProposalBatcher:
         self._loop = loop
         self._wake = wake
         self._last = 0
-        """How many were handed over the last time."""
+        """How many were submitted the last time."""
         self._timer: asyncio.TimerHandle | None = None
         self._until = 0.0
         """When the timer fires."""

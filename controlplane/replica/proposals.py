@@ -7,7 +7,7 @@ A proposal is bound to the term in which it was appended by this replica or pass
 another term refuses it. Entries' terms never decrease along a log. So when an entry of a later term
 is applied and the proposal has not been, it is lost for certain, and may be proposed again:
 
-    handed over in term 3   entry of term 3 applied, the proposal's own   -> its result
+    submitted in term 3     entry of term 3 applied, the proposal's own   -> its result
                             entry of term 4 applied                       -> lost: queued again
                             time is up                                    -> unknown
 """
@@ -77,7 +77,7 @@ class Proposals:
         self._sequence = 0
         self._bytes = 0
         self._queue: deque[Proposal] = deque()
-        """Not handed over yet."""
+        """Not submitted yet."""
         self._submitted: dict[int, Proposal] = {}
         """By sequence."""
         self._forwarded: dict[int, list[Proposal]] = {}
@@ -103,7 +103,7 @@ class Proposals:
 
     @property
     def in_flight(self) -> bool:
-        """Whether any are handed over and not applied yet."""
+        """Whether any are submitted and not applied yet."""
         return bool(self._submitted)
 
     def add(
@@ -181,7 +181,7 @@ class Proposals:
                 proposal.future.set_result(result)
 
     def entered_term(self, term: int) -> None:
-        """An entry of `term` was applied: what was handed over in an earlier one is lost."""
+        """An entry of `term` was applied: what was submitted in an earlier one is lost."""
         lost = [each for each in self._submitted.values() if each.term < term]
         for proposal in lost:
             del self._submitted[proposal.sequence]
@@ -193,7 +193,7 @@ class Proposals:
         self.requeue(lost)
 
     def outcome_unknown(self, reason: str) -> None:
-        """What was handed over may or may not have been applied."""
+        """What was submitted may or may not have been applied."""
         for proposal in list(self._submitted.values()):
             self._fail(proposal, ProposalTimeout(reason))
         self._submitted.clear()

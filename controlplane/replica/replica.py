@@ -226,7 +226,7 @@ class Replica:
             if to is None and leader not in (0, before):
                 break
             if loop.time() >= deadline:
-                raise NoLeader("leadership was not handed over in time")
+                raise NoLeader("leadership was not transferred in time")
             running = self._require_running()
             running.node.transfer_leadership(to or self._successor())
             running.driver.wake()
@@ -306,7 +306,7 @@ class Replica:
         return await self._changes.publish(name, client_urls, self._deadline(timeout))
 
     def _successor(self) -> int:
-        """Whom to hand over to: the furthest of those that are connected; 0 if not leading."""
+        """The transferee: the most up-to-date connected voter; 0 if not leading."""
         status = self.status()
         candidates = status.connected & self._roster.membership.voters
         peers = {peer: each for peer, each in status.peers.items() if peer in candidates}

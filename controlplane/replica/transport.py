@@ -37,7 +37,7 @@ class Receiver(Protocol):
         """The ways to `peer` and back are open."""
 
     def unreachable(self, peer: int) -> None:
-        """Messages to `peer` were lost, or the way to it broke."""
+        """Messages to `peer` were lost, or the link to it broke."""
 
     def removed(self, peer: int) -> None:
         """`peer` says that this member was removed from the cluster."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 
 class Identity(NamedTuple):
-    """Who asks, as a member has established it from a token or a certificate."""
+    """The caller, as a member has established it from a token or a certificate."""
 
     user: str
     auth_revision: int

@@ -36,7 +36,7 @@ class Authentication:
 
     @property
     def enabled(self) -> bool:
-        """Whether it matters who asks, as far as this member knows."""
+        """Whether authentication is enabled, as far as this member knows."""
         return self._machine.auth.enabled
 
     def root(self) -> Identity | None:
@@ -44,9 +44,9 @@ class Authentication:
         return self._machine.auth.root()
 
     async def identify(self, token: str = "", certificate_name: str = "") -> Identity | None:
-        """Who shows this token, or else this name in a certificate that was checked.
+        """The identity behind this token, or else behind the name in a verified certificate.
 
-        None while authentication is not enabled, and for who shows nothing. Raises
+        None while authentication is not enabled, and for a caller without credentials. Raises
         InvalidAuthToken.
         """
         shown = await self._tokens.identity_of(token) if token else None

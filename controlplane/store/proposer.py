@@ -56,7 +56,7 @@ class Proposer:
         if len(command) > self._config.max_request_bytes:
             raise errors.RequestTooLarge
         if user is not None:
-            # Who asks is not the client's to make shorter, and does not count.
+            # The client cannot shorten its identity, so that does not count.
             command = commands.encode(OnBehalf(user, request))
         if commands.version_of(command) > self._machine.cluster_version:
             await self._capable(commands.version_of(command))

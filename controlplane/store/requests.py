@@ -132,7 +132,7 @@ class TxnRequest(NamedTuple):
     failure: "Sequence[Operation]" = ()
     patient: bool = False
     """It may wait for the leader's next heartbeat, to be written together with others. Of no
-    concern to who applies it."""
+    concern to the member that applies it."""
 
 
 class TxnResponse(NamedTuple):

@@ -1,4 +1,4 @@
-"""Tokens: given out to who has logged in, and recognised (etcd: server/auth, TokenProvider).
+"""Tokens: issued at login, and verified (etcd: server/auth, TokenProvider).
 
 Simple ones are random; every member knows those that were given out, until they end. Signed ones
 say themselves whose they are, so nothing of them is replicated or kept, and a member that has the
@@ -23,7 +23,7 @@ class TokenProvider(Protocol):
     """One member's; all members of a cluster must have the same kind."""
 
     async def assign(self, user: str, auth_revision: int) -> str:
-        """A token for who was found to be `user` at `auth_revision`. Raises StoreError."""
+        """A token for a caller authenticated as `user` at `auth_revision`. Raises StoreError."""
 
     async def identity_of(self, token: str) -> Identity | None:
         """The token's user; None if it is invalid. Raises what `Proposer.linearize` does."""

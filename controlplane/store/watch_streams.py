@@ -64,7 +64,7 @@ class WatchStream:
         self._ready: dict[int, None] = {}
         """Watches that may have something, in the order in which they will be polled."""
         self._waiting: asyncio.Future[None] | None = None
-        """Who waits in `next`; a bare future, because thousands of streams wake at every event."""
+        """The waiter of `next`; a bare future, because thousands of streams wake at every event."""
         self._room = asyncio.Event()
         self._progress_wanted = False
         self._end: errors.StoreError | None = None

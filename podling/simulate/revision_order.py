@@ -200,7 +200,7 @@ class _Replay:
             self._seen.setdefault(kv.mod_revision, {}).setdefault(kv, None)
         self._last = max(self._first, *self._writes, *self._others, *self._seen, 0)
         self._chosen = list[Operation]()
-        """Who made each revision after the first, as far as tried now."""
+        """The operations that made each revision after the first, as far as tried now."""
         self._deepest = -1
         self._verdict = Verdict(True)
 
@@ -250,7 +250,7 @@ class _Replay:
             self._deepest, self._verdict = revision, problem
 
     def _options(self, revision: int) -> Iterator[Operation]:
-        """Who can have made `revision`."""
+        """The operations that can have made `revision`."""
         writes = self._writes.get(revision, [])
         if len(writes) > 1:
             reason = f"{len(writes)} writes say that they made revision {revision}"

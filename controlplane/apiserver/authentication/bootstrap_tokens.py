@@ -44,7 +44,7 @@ class BootstrapTokens:
 
 
 def user_of(secret: Object, token_id: str, token_secret: str, now: float) -> User | None:
-    """Whom the Secret makes of who shows this token; None if it is not good."""
+    """The user that the Secret gives this token; None if the token is invalid."""
     data = {key: _text(value) for key, value in (secret.get("data") or {}).items()}
     if secret.get("type") != SECRET_TYPE or meta.is_deleting(secret):
         return None

@@ -40,7 +40,7 @@ class ServiceAccountConfig:
     max_expiration: int = 0
     """Seconds that a token is good at most; 0: as requested."""
     extend_expiration: bool = True
-    """Accept the tokens that pods get unasked for a year, not for the hour that they say."""
+    """Accept the tokens that are mounted by default for a year, not for their nominal hour."""
 
 
 class ServiceAccountTokens:

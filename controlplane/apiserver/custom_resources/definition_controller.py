@@ -166,7 +166,7 @@ class DefinitionController:
             self._emptying.discard(name)
 
     async def _is_empty(self, name: str) -> bool:
-        """Delete what is left; True if there was nothing, and the definition was let go."""
+        """Delete what is left; True if there was nothing, and the definition was finalized."""
         await self._cache.refresh(REFRESH_SECONDS)
         call = self._registry.call(self._user)
         for resource in self._served.resources(name)[:1]:

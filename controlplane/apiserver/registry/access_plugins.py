@@ -40,7 +40,7 @@ class NodeRestriction:
 
 
 class EscalationPrevention:
-    """Roles and bindings are written by who holds what they grant, or may escalate or bind."""
+    """Writing a role or binding requires holding what it grants, or `escalate` or `bind`."""
 
     def __init__(self, access: AccessControl) -> None:
         self._access = access
@@ -61,7 +61,7 @@ class EscalationPrevention:
 
 
 class SignerPermissions:
-    """Certificates are approved, signed and vouched for by who may do so for their signer."""
+    """Approving, signing and attesting require that permission on the signer."""
 
     def __init__(self, access: AccessControl) -> None:
         self._access = access

@@ -70,7 +70,7 @@ def orphaning(obj: Object, options: DeleteOptions) -> DeleteOptions:
 
 
 def holders(kind: Kind, obj: Object) -> list[str]:
-    """Who must let go of a deleted object before it is removed."""
+    """The finalizers that keep a deleted object from being removed."""
     held = meta.finalizers(obj)
     if kind == NAMESPACE:
         held += (obj.get("spec") or {}).get("finalizers") or []

@@ -50,7 +50,7 @@ class Body(Protocol):
         """All of it. Raises ApiError for more than an object may have, too."""
 
     def pieces(self) -> AsyncIterator[bytes]:
-        """As it comes, for who passes it on."""
+        """As it comes, for a caller that forwards it."""
 
 
 class Sink(Protocol):

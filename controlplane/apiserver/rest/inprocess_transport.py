@@ -18,7 +18,7 @@ class InProcessTransport:
     """Implements podling.kube.client.transport.Transport."""
 
     def __init__(self, handle: Callable[[ApiRequest], Awaitable[ApiResponse]], user: User) -> None:
-        """`handle` is the API server's REST function; `user` is who asks through here."""
+        """`handle` is the API server's REST function; `user` is the caller of every request."""
         self._handle = handle
         self._user = user
         self._tasks = TaskSet("inprocess-transport")

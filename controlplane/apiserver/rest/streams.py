@@ -57,7 +57,7 @@ class RestStreams:
 
 
 def joined(upgrade: Upgrade) -> ApiResponse:
-    """The answer that connects a client with who accepted its upgrade."""
+    """The answer that connects a client with the backend that accepted its upgrade."""
 
     async def tunnel(client: Connection) -> None:
         await http_upgrade.relay(client, upgrade.connection)

@@ -1,7 +1,7 @@
 """Detects server keys that are neither renewed nor expired by the store. Pure.
 
 A server's key dies with its lease. But a store that was restored from a backup, or copied key by
-key, may have keys whose lease it does not know: they would stand for ever, and send clients to
+key, may have keys whose lease it does not know: they would remain forever, and send clients to
 servers that are long gone (kubernetes/kubernetes#86812). So each server also sees for itself that
 the others renew their keys, by its own clock.
 

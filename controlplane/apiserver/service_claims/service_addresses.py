@@ -47,7 +47,7 @@ class ServiceRange:
 
     @property
     def first_drawn(self) -> int:
-        """Offset of the first address that is handed out unasked (upstream's static band)."""
+        """Offset of the first address that is allocated dynamically (upstream's static band)."""
         return min(max(16, self.network.num_addresses // 16), 256)
 
     @property

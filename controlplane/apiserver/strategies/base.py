@@ -68,7 +68,7 @@ class BaseStrategy:
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         """What `validate` says, but for what is wrong with the old object already.
 
-        One that an earlier version accepted can still be labelled, finalized and put right.
+        One that an earlier version accepted can still be labelled, finalized and corrected.
         """
         return new_errors(self.validate, new, old)
 

@@ -50,7 +50,7 @@ def pool_name(name: str, path: str) -> list[FieldError]:
 
 
 def qualified_name(name: str, path: str) -> list[FieldError]:
-    """An attribute or capacity: an identifier, perhaps with the domain of who defined it."""
+    """An attribute or capacity: an identifier, perhaps with its vendor's domain."""
     domain, slash, identifier = name.rpartition("/")
     errors: list[FieldError] = []
     if slash and not domain:

@@ -43,7 +43,7 @@ class PendingChange:
 
     @property
     def waiting(self) -> Change | None:
-        """The change that is to be handed over."""
+        """The change that is to be submitted."""
         change = self._change
         return change if change is not None and not change.term else None
 
@@ -78,7 +78,7 @@ class PendingChange:
             self._settle(change, Refusal.CHANGED)
 
     def entered_term(self, term: int) -> None:
-        """An entry of `term` was applied: what was handed over in an earlier one is lost."""
+        """An entry of `term` was applied: what was submitted in an earlier one is lost."""
         change = self._change
         if change is not None and 0 < change.term < term:
             self._settle(change, Refusal.NOT_NOW)

@@ -1,4 +1,4 @@
-"""How often a refused caller is spoken of: it asks several times a second, and for ever. Pure."""
+"""Rate-limits the log lines about a refused caller, which retries several times a second. Pure."""
 
 from dataclasses import dataclass
 

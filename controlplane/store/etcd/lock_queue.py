@@ -124,7 +124,7 @@ class LockQueue:
                         break
 
     async def _at_end(self, order: rq.SortOrder, max_created: int = 0) -> KeyAtRevision:
-        """Who stands first (ASCEND) or last, of those who came up to this revision; 0: of all."""
+        """The first (ASCEND) or last of the waiters enqueued up to this revision; 0: of all."""
         request = rq.RangeRequest(
             self._prefix,
             self._prefix_end,

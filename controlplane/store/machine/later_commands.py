@@ -7,7 +7,7 @@ the expiry of leases.
 
 An i72 has room for both kinds of numbers in etcd's messages, u64 and i64.
 
-ON_BEHALF says who asks, and is proposed only while authentication is enabled.
+ON_BEHALF identifies the caller, and is proposed only while authentication is enabled.
 """
 
 from typing import TYPE_CHECKING, Any, NamedTuple, get_type_hints
@@ -53,7 +53,7 @@ _FIELDS = {request: tuple(get_type_hints(request).values()) for request in KINDS
 
 
 class OnBehalf(NamedTuple):
-    """A command and who asks for it."""
+    """A command and its requesting user."""
 
     who: Identity
     command: "Command"

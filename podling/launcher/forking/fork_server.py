@@ -8,7 +8,7 @@ It never starts an event loop, a thread or a gRPC channel, because none of them 
 restarts nothing on its own: what was killed stays dead until a client requests its start.
 
 Protocol: one request a connection, a line of JSON each way; `listen` answers with a descriptor,
-of which the fork server keeps a copy for the next who asks, until all who asked have sent
+of which the fork server keeps a copy for the next client, until all its clients have sent
 `release` or have ended.
 
     {"op": "start", "name": "replica-1"}                  {"pid": 4711}
@@ -325,7 +325,7 @@ def _close_all_but(*kept: int) -> None:
 
 
 def _peer(connection: socket.socket) -> int:
-    """The pid of who asks (unix(7), SO_PEERCRED)."""
+    """The pid of the client (unix(7), SO_PEERCRED)."""
     credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
     pid: int = struct.unpack("3i", credentials)[0]
     return pid

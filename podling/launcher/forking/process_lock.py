@@ -1,4 +1,4 @@
-"""Who runs: a lock file for each process of the cluster, held for the process's whole life.
+"""Liveness: a lock file for each process of the cluster, held for the process's whole life.
 
 The kernel drops the lock when the process ends, however it ends; so a held lock is proof of life,
 and the pid inside it can be signalled without hitting a stranger that got a recycled number.

@@ -93,7 +93,7 @@ def _channel(endpoint: Endpoint) -> grpc.aio.Channel:
 async def _login(
     channel: grpc.aio.Channel, endpoint: Endpoint, timeout: float
 ) -> tuple[tuple[str, str], ...]:
-    """What says who asks, if a user was named."""
+    """What identifies the caller, if a user was named."""
     if not endpoint.user:
         return ()
     stub = auth_pb2_grpc.AuthStub(channel)

@@ -214,7 +214,7 @@ class GracefulShutdown:
     name = "leadership-transfer"
 
     def __init__(self, server: StoreServer, timeout: float) -> None:
-        """`timeout` bounds the hand-over, in seconds."""
+        """`timeout` bounds the transfer, in seconds."""
         self._server = server
         self._timeout = timeout
 

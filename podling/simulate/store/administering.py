@@ -46,7 +46,7 @@ def password(name: str, number: int) -> bytes:
 
 def begin_users(world: World, member: Target, names: str, roles: str) -> None:
     """Let there be an administrator and these users, each with a role of the same place in the
-    list, and let it matter who asks."""
+    list, and enable authentication."""
     requests: list[auth.AuthChange] = [
         auth.UserAddRequest(ROOT, password(ROOT, 0)), auth.UserGrantRoleRequest(ROOT, ROOT),
     ]  # fmt: skip

@@ -174,7 +174,7 @@ def transfer(world: World, member: Target) -> None:
     if target is None or leader is None or leader.server is None or leader.loop is None:
         return
     leader.loop.create_task(
-        _transfer_leadership(leader.server.store, target.number), name="hand-over"
+        _transfer_leadership(leader.server.store, target.number), name="transfer"
     )
 
 

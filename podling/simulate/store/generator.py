@@ -21,7 +21,7 @@ USERS = ("alice", "bob")
 ROLES = ("one", "two")
 """Each has at first one of them."""
 USERS_SHARE = 0.3
-"""Runs in which it matters who asks."""
+"""Runs in which authentication is enabled."""
 ADDED_SHARE = 0.25
 """How often what happens may happen to a member that was added."""
 WATCHES = 3
@@ -68,7 +68,7 @@ class _Maker:
         self._work = self._weights(WORK, 0.9)
         self._faults = self._weights(FAULTS, 0.4)
         self._users = rng.random() < USERS_SHARE
-        """Whether it matters who asks."""
+        """Whether authentication is enabled."""
         if self._users:
             self._work |= self._weights(ADMINISTRATION, 0.9)
         if settings.quota_bytes:
@@ -130,7 +130,7 @@ class _Maker:
         return str(self._value)
 
     def user(self) -> Details:
-        """Who asks, if it is not the administrator."""
+        """The requesting user, if it is not the administrator."""
         return {"user": self._rng.choice(USERS)} if self._users and self._rng.random() < 0.6 else {}
 
     def seconds(self, least: float, most: float) -> float:

@@ -1,8 +1,8 @@
 """What users may rely on, and what may be relied on about users.
 
-Nothing is written by who may not, as of the moment at which it is applied. Nothing is read by who
-could not have read it at any moment since the request began: a change that was committed before
-counts at every member, however late it hears of it.
+Nothing is written without permission, as of the moment at which it is applied. Nothing is read by a
+user who could not have read it at any moment since the request began: a change that was committed
+before counts at every member, however late it hears of it.
 """
 
 from collections.abc import Sequence

@@ -66,7 +66,7 @@ class Watching:
             await asyncio.sleep(RETRY)
 
     async def _read(self, server: SimulatedServer, emit: Callable[[WatchResponse], None]) -> None:
-        """On the member's loop: hand over every response until the stream ends."""
+        """On the member's loop: forward every response until the stream ends."""
         user = await identify(server, ADMINISTRATOR)
         stream = server.store.watch_stream()
         try:
