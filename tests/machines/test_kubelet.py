@@ -177,3 +177,14 @@ def test_pods_on_containerd(containerd: Machine) -> None:
         machine, '[ -z "$(ctr -n k8s.io containers ls -q; find kubelet/pods log/* -mindepth 1)" ]'
     )
     assert "Traceback" not in (machine.home / "kubelet.log").read_text()
+
+
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_pods_on_our_runtime_through_its_socket(machine: Machine) -> None:
+    machine("podling up --replicas 1 --nodes 0")
+    machine("podling runtime --listen cri >runtime.log 2>&1 &")
+    until(machine, "test -S cri")
+    flags = "--container-runtime-endpoint cri --root-dir kubelet --log-dir log"
+    machine(f"podling kubelet {flags} >kubelet.log 2>&1 &")
+    check_cases(machine, "podling")
+    check_debugging_and_forced_deletion(machine)
