@@ -28,6 +28,7 @@ from podling.launcher.errors import LauncherError
 SOCKET_PATH_MAX = 107
 """Bytes of a Unix socket's path (unix(7): sun_path holds 108 with its final zero)."""
 PROCESS_NAME_MAX = 24
+FOLDERS = ("pki", "data", "logs", "run")
 ADMIN = "admin"
 """The identity of whoever may do everything."""
 ETCD_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
@@ -126,6 +127,10 @@ class Layout:
         """Where the node's shim remembers its processes."""
         return self.data(node) / "shim"
 
+    def pod_directories(self, node: str = "*") -> list[Path]:
+        """The kubelet's. A user's files may be mounted in them: release them before removal."""
+        return list(self.root.glob(f"data/{node}/kubelet/pods/*"))
+
     @contextlib.contextmanager
     def reach(self, name: str) -> Iterator[str]:
         """The same socket as a process with another working directory reaches it.
@@ -151,7 +156,8 @@ class Layout:
         if self.root.exists() and not self.root.is_dir():
             raise DirectoryError(f"{self.root} is a file; a cluster needs a folder of its own")
         try:
-            for folder in (self.root, self.pki, *(self.root / n for n in ("data", "logs", "run"))):
+            self._check_no_foreign_files()
+            for folder in (self.root, *(self.root / name for name in FOLDERS)):
                 folder.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _check_usable(folder)
         except OSError as error:
@@ -161,6 +167,28 @@ class Layout:
             raise DirectoryError(
                 f"the path {self.root} is too long for a socket; use another --dir"
             )
+
+    def _check_no_foreign_files(self) -> None:
+        """`down --purge` removes these folders, and a user's project may have the same names."""
+        is_store = (self.image_store / ".fetching").exists()
+        names = FOLDERS if is_store else (*FOLDERS, self.image_store.name)
+        found = (path for name in names for path in self.root.glob(f"{name}/*"))
+        # Another `up` or `down` may be at work, so the file is looked for before and after.
+        with contextlib.suppress(FileNotFoundError):
+            path = next((path for path in found if path != self.volumes), None)
+            if path and not self._is_cluster() and os.path.lexists(path):
+                raise DirectoryError(
+                    f"{self.root} has files that are not a cluster's, such as {path}: "
+                    "use another --dir"
+                )
+
+    def _is_cluster(self) -> bool:
+        """Also one that is half made, half purged, or copied without `run` and `logs`."""
+        return (
+            all((self.root / name).is_dir() for name in FOLDERS)
+            or self.busy("launcher").exists()
+            or (self.cluster_file.exists() and self.certificate("ca").exists())
+        )
 
 
 def _check_usable(folder: Path) -> None:

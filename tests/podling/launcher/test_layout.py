@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from podling.launcher.layout import DirectoryError, Layout
+from podling.node.images.image_store import ImageStore
 
 
 def test_folders_are_their_owners_alone(tmp_path: Path) -> None:
@@ -37,3 +38,11 @@ def test_a_file_in_the_way_is_named(tmp_path: Path) -> None:
         Layout.at(file).create()
     with pytest.raises(DirectoryError, match=r"cannot make .*Not a directory"):
         Layout.at(file / "below").create()
+
+
+def test_kept_volumes_and_the_images_of_a_runtime_are_taken_over(tmp_path: Path) -> None:
+    layout = Layout.at(tmp_path)
+    layout.volumes.mkdir(parents=True)
+    with ImageStore(layout.image_store).fetching():
+        layout.create()
+    assert layout.pki.is_dir()
