@@ -29,6 +29,8 @@ def process_spec(
     `environment` is what every container of the node has.
     """
     security = record.config.linux.security_context
+    # In the node's network namespace they would capture and forge all of the machine's packets.
+    raw_sockets = sandbox.has_network_namespace or sandbox.host_network
     return ProcessSpec(
         argv=record.argv,
         env=environment_of(record, sandbox, folder, environment),
@@ -44,7 +46,7 @@ def process_spec(
         groups=_groups(record),
         seccomp=record.seccomp,
         no_new_privileges=security.no_new_privs,
-        withheld=linux_capabilities.withheld(security),
+        withheld=linux_capabilities.withheld(security, raw_sockets=raw_sockets),
         address=sandbox.socket_address,
         host_network=sandbox.host_network,
         stdin=record.config.stdin,

@@ -31,11 +31,18 @@ DEFAULT: Final = frozenset(
 hidden from it; container engines have a cgroup that keeps it from using one."""
 
 
-def withheld(security: cri.LinuxContainerSecurityContext) -> tuple[int, ...]:
-    """The numbers of those that the container may never have. Raises CriError."""
+def withheld(
+    security: cri.LinuxContainerSecurityContext, *, raw_sockets: bool = True
+) -> tuple[int, ...]:
+    """The numbers of those that the container may never have. Raises CriError.
+
+    Without `raw_sockets` it has NET_RAW only if it adds it.
+    """
     if security.privileged:
         return ()
     allowed = kept(security)
+    if not raw_sockets:
+        allowed -= {"NET_RAW"} - _names(security.capabilities.add_capabilities)
     return tuple(number for number, name in enumerate(NAMES) if name not in allowed)
 
 

@@ -16,11 +16,11 @@ import errno
 import fcntl
 import json
 import os
+import re
 import signal
 import socket
 import stat
 import termios
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -34,6 +34,10 @@ EXIT_SETUP = 128
 """What surrounds the command could not be set up (containerd's StartError)."""
 EXIT_NOT_FOUND = 127
 EXIT_NOT_EXECUTABLE = 126
+INTERPRETERS_MAX = 5
+"""How many `#!` lines Linux follows in one exec."""
+
+_SHEBANG = re.compile(rb"#![ \t]*([^ \t\n\0]+)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,9 +125,11 @@ def _become(
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)
+        if plan.namespaces is not None and any(map(_is_shim, _candidates(plan.spec))):
+            raise OSError(errno.EACCES, "the command leads to the runtime's own executable")
         linux.forbid_tracing()  # This copy of the shim's memory has other pods' secrets.
         privileges.drop(plan.spec, switch_user=is_root)
-        code, message = _exec(plan.spec.argv, plan.spec.env)
+        code, message = _exec(plan.spec)
     except BaseException as error:  # noqa: BLE001 - the last frame of this process
         message = linux.describe(error)
     finally:
@@ -162,18 +168,41 @@ def _reset_signals() -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
 
-def _exec(argv: Sequence[str], env: dict[str, str]) -> tuple[int, str]:
+def _candidates(spec: ProcessSpec) -> list[str]:
+    name, folders = spec.argv[0], spec.env.get("PATH", os.defpath).split(":")
+    return [name] if "/" in name else [os.path.join(folder or ".", name) for folder in folders]
+
+
+def _is_shim(path: str) -> bool:
+    """Whether it, or its interpreter, leads out of the container by /proc/self/exe.
+
+    The container could then change that file of the node (CVE-2019-5736). This does not stop a
+    running container that swaps the command between this check and the exec.
+    """
+    with contextlib.suppress(OSError):
+        for _ in range(INTERPRETERS_MAX + 1):
+            status = os.stat(path)
+            if os.path.samestat(status, os.stat("/proc/self/exe")):
+                with contextlib.suppress(OSError):  # A volume may hold the same file.
+                    return not os.path.samestat(status, os.lstat(os.path.realpath(path)))
+                return True
+            if not stat.S_ISREG(status.st_mode) or not status.st_size:
+                break
+            with open(path, "rb", buffering=0) as file:
+                script = _SHEBANG.match(file.read(256))
+            if script is None:
+                break
+            path = os.fsdecode(script[1])
+    return False
+
+
+def _exec(spec: ProcessSpec) -> tuple[int, str]:
     """Only returns if it fails: exit code and text, as shells and container engines give them."""
-    name = argv[0]
-    if "/" in name:
-        candidates = [name]
-    else:
-        folders = env.get("PATH", os.defpath).split(":")
-        candidates = [os.path.join(folder or ".", name) for folder in folders]
+    name = spec.argv[0]
     refused: OSError | None = None
-    for candidate in candidates:
+    for candidate in _candidates(spec):
         try:
-            os.execve(candidate, list(argv), env)
+            os.execve(candidate, list(spec.argv), spec.env)
         except OSError as error:
             if error.errno not in (errno.ENOENT, errno.ENOTDIR):
                 refused = refused or error

@@ -95,7 +95,7 @@ class Shim:
 
     def open(self, remembered: Sequence[ProcessRecord]) -> None:
         """Begin to reap. Of what an earlier shim left running, nothing lives any more."""
-        self._null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
+        self._null = standard_streams.open_null()
         for record in remembered:
             if not record.finished_at:
                 record.finished_at = self._now()

@@ -87,21 +87,34 @@ def _mount_cgroup(target: str, cgroup: Cgroup) -> None:
 
 
 def _mount_dev(dev: str, spec: ProcessSpec) -> None:
-    # Devices are bind mounts, so that one made with CAP_MKNOD can be refused by `nodev`.
-    flags = linux.MS_NOSUID | (0 if spec.root.privileged else linux.MS_NODEV)
-    linux.mount("tmpfs", dev, "tmpfs", flags, "mode=755,size=65536k")
-    devices = {name: f"/dev/{name}" for name in DEVICES}
+    linux.mount("tmpfs", dev, "tmpfs", linux.MS_NOSUID, "mode=755,size=65536k")
+    for name in DEVICES:
+        _mount_device(f"/dev/{name}", f"{dev}/{name}")
     if spec.terminal:
-        devices["console"] = os.ttyname(0)
-    for name, source in devices.items():
-        make_mount_point(f"{dev}/{name}", is_file=True)
-        linux.bind(source, f"{dev}/{name}")
+        make_mount_point(f"{dev}/console", is_file=True)
+        linux.bind(os.ttyname(0), f"{dev}/console")
+    if not spec.root.privileged:
+        # Devices are bind mounts, so that one made with CAP_MKNOD can be refused by `nodev`.
+        flags = linux.MS_REMOUNT | linux.MS_BIND | linux.MS_NOSUID | linux.MS_NODEV
+        linux.mount("none", dev, flags=flags)
     for name, target in LINKS.items():
         os.symlink(target, f"{dev}/{name}")
     for name in MOUNTS:
         os.mkdir(f"{dev}/{name}")
     options = "newinstance,ptmxmode=0666,mode=0620"
     linux.mount("devpts", f"{dev}/pts", "devpts", linux.MS_NOSUID | linux.MS_NOEXEC, options)
+
+
+def _mount_device(source: str, target: str) -> None:
+    """A container's `chmod` or `chown` of it must not change the node's device file."""
+    try:
+        os.mknod(target, stat.S_IFCHR, os.stat(source).st_rdev)
+    except PermissionError:
+        make_mount_point(target, is_file=True)
+        linux.bind(source, target, read_only=os.getuid() == 0)
+    else:
+        os.chmod(target, 0o666)
+        linux.bind(target, target)
 
 
 def _mount_ipc(dev: str, sandbox: Sandbox) -> None:

@@ -1,11 +1,12 @@
 """What a process is started on: pipes or a terminal, with their other ends here or at a client."""
 
 import asyncio
+import contextlib
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from podling.node.runtime.shim import child
+from podling.node.runtime.shim import child, linux
 from podling.node.runtime.shim.protocol import ShimError
 from podling.node.runtime.shim.stdio.outlet import Outlet
 from podling.node.runtime.shim.stdio.output import Pump, Sink
@@ -43,6 +44,16 @@ class Forked:
     """Descriptor of the terminal, which belongs to its pump; -1: none."""
 
 
+def open_null() -> int:
+    """/dev/null, if possible on a read-only mount: `chown /dev/stdin` would change the node's."""
+    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+        tree = linux.clone_tree(os.devnull)
+        stack.callback(os.close, tree)
+        linux.set_read_only(tree, recursive=False)
+        return os.open(f"/proc/self/fd/{tree}", os.O_RDWR)
+    return os.open(os.devnull, os.O_RDWR)
+
+
 def fork(plan: child.ChildPlan, sinks: tuple[Sink, Sink]) -> Forked:
     """A child whose output goes into `sinks`; of a terminal, all into the first.
 
@@ -78,7 +89,8 @@ def fork(plan: child.ChildPlan, sinks: tuple[Sink, Sink]) -> Forked:
 
 def fork_on(plan: child.ChildPlan, streams: Descriptors) -> Forked:
     """A child with the streams of a client, who moves what goes through them."""
-    stdin, stdout, stderr = taken = streams.take()
+    taken, null = streams.take(), plan.stdin
+    stdin, stdout, stderr = (null if os.path.sameopenfile(fd, null) else fd for fd in taken)
     try:
         return Forked(child.fork(replace(plan, stdin=stdin, stdout=stdout, stderr=stderr)), [])
     except OSError as error:

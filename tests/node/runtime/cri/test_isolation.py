@@ -258,3 +258,33 @@ async def test_root_of_a_user_namespace_owns_its_volumes_and_not_the_nodes_files
     assert (volume / "a").stat().st_uid == 0
     container = await start(node, sandbox, "sleep 60", {"run_as_user": {"value": 7}})
     assert await execute(node, container, "touch ~/a; stat -c %u ~/a /etc/passwd") == "7 65534"
+
+
+async def test_root_cannot_change_the_mode_of_the_nodes_devices(node: Node) -> None:
+    await require(node, "privileges")
+    program = f"""import os
+for path in '/dev/null', '/dev/urandom', '/dev/stdin':
+    shared = os.stat(path).st_dev == {os.stat(os.devnull).st_dev}
+    print(shared and not os.statvfs(path).f_flag & os.ST_RDONLY)"""
+    script = f'python3 -c "{program}"; cat /dev/fd/0; mknod /dev/a c 1 3; cat /dev/a 2>&-; echo $?'
+    security = {"capabilities": {"add_capabilities": ["MKNOD"]}}
+    assert await output(node, await pod(node), script, security) == "False False False 1"
+
+
+async def test_the_shims_executable_cannot_be_the_command(node: Node) -> None:
+    script = "ln -s /proc/self/exe link; echo '#! /pod/link -V' > script; chmod +x script; exec {}"
+    container, _ = await sleeper(node, await pod(node), script)
+    for command in ("/proc/self/exe", "/pod/script"):
+        with pytest.raises(grpc.aio.AioRpcError, match="the runtime's own executable"):
+            await node.cri.ExecSync(cri.ExecSyncRequest(container_id=container, cmd=[command]))
+
+
+async def test_a_pod_without_a_network_namespace_cannot_capture_the_nodes_packets(
+    node: Node,
+) -> None:
+    await require(node, "privileges")
+    script = "python3 -c 'from socket import *; socket(AF_PACKET, SOCK_RAW)' 2>&-; echo $?"
+    added = {"capabilities": {"add_capabilities": ["NET_RAW"]}}
+    assert await output(node, await pod(node), script) == "1"
+    assert await output(node, await pod(node), script, added) == "0"
+    assert await output(node, await pod(node, network=cri.NODE), script) == "0"
