@@ -15,13 +15,13 @@ import fcntl
 import hashlib
 import json
 import os
-import shutil
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
+from podling.aiokit.file_trees import remove_tree
 from podling.node.images import descriptors, layers, references
 from podling.node.images.descriptors import Descriptor, ImageConfig, InvalidImage
 from podling.node.images.references import Reference
@@ -222,7 +222,7 @@ class ImageStore:
             with contextlib.suppress(FileExistsError, OSError):
                 beside.rename(folder)
         finally:
-            shutil.rmtree(beside, ignore_errors=True)
+            remove_tree(beside)
 
     # The index.
 
@@ -281,7 +281,7 @@ class ImageStore:
                     path.unlink()
             for path in (self.folder / "layers").glob("[!.]*"):
                 if path not in folders:
-                    shutil.rmtree(path, ignore_errors=True)
+                    remove_tree(path)
 
     def _held(self) -> Iterator[Mapping[str, Any]]:
         for path in (self.folder / "holders").glob("*"):

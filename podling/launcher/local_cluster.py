@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
@@ -392,7 +393,7 @@ class LocalCluster:
                 leftovers.kill_leftovers(state)
             except StateError as error:
                 self._say(f"cannot look for what the pods of {state} left: {error}")
-        for pod in (self.layout.root / "data").glob("*/kubelet/pods/*"):
+        for pod in self.layout.pod_directories():
             if not node_mounts.release(pod):
                 raise ClusterError(f"a volume below {pod} is still mounted: unmount it first")
 
@@ -400,7 +401,7 @@ class LocalCluster:
         root = self.layout.root
         data = set(root.glob("data/*")) - {self.layout.volumes} if keep_volumes else {root / "data"}
         for folder in (*data, root / "images", root / "logs", root / "pki"):
-            node_mounts.remove_tree(folder)
+            remove_tree(folder)
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
         files += [self.layout.backup_schedule, self.layout.service, self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):

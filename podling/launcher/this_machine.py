@@ -8,10 +8,10 @@ import asyncio
 import contextlib
 import dataclasses
 import os
-import shutil
 import signal
 
 from podling.aiokit.clock import WallClock
+from podling.aiokit.file_trees import remove_tree
 from podling.launcher import addresses, cluster_file, credentials
 from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.forking import process_lock
@@ -19,6 +19,7 @@ from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.layout import Layout
 from podling.launcher.private_files import locked
 from podling.launcher.waiting import wait_for
+from podling.node.kubelet.volumes import node_mounts
 
 BUSY = "launcher"
 """The lock of `up` and `down`: whoever changes what runs holds it."""
@@ -65,7 +66,8 @@ class ThisMachine:
             for process in (name, shim_of(name)):
                 self._stop(process)
             cluster_file.save(_without(cluster, name), self._layout.cluster_file)
-            shutil.rmtree(self._layout.data(name), ignore_errors=True)
+            if all(map(node_mounts.release, self._layout.pod_directories(name))):
+                remove_tree(self._layout.data(name))
 
     def _stop(self, process: str) -> None:
         lock = self._layout.lock(process)

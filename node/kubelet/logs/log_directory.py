@@ -13,6 +13,7 @@ from collections.abc import Container
 from pathlib import Path
 from typing import Final
 
+from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -64,22 +65,15 @@ class LogDirectory:
         self._remove_dangling_links()
 
     def remove_pod(self, pod: Object) -> None:
-        self._remove_folder(self.of(pod))
+        remove_tree(self.of(pod))
         self._remove_dangling_links(meta.name(pod)[: NAME_MAX - 4])
 
     def keep(self, uids: Container[str]) -> None:
         """Remove the logs of all pods but these."""
         for folder in self._pods.glob("*_*_*"):
             if folder.name.rpartition("_")[2] not in uids:
-                self._remove_folder(folder)
+                remove_tree(folder)
         self._remove_dangling_links()
-
-    def _remove_folder(self, folder: Path) -> None:
-        for path in sorted(folder.glob("*/*"), reverse=True):
-            path.unlink(missing_ok=True)
-        for path in [*folder.glob("*"), folder]:
-            if path.is_dir():
-                path.rmdir()
 
     def _remove_dangling_links(self, prefix: str = "") -> None:
         for name in os.listdir(self._containers) if self._containers.is_dir() else ():

@@ -1,13 +1,13 @@
 """Mounts that the kubelet makes on its node, and the removal of directories that may hold some."""
 
-import contextlib
 import ctypes
 import logging
 import os
 import re
-import shutil
 import tempfile
 from pathlib import Path
+
+from podling.aiokit.file_trees import remove_tree
 
 log = logging.getLogger(__name__)
 
@@ -71,19 +71,6 @@ def release(pod_directory: Path) -> bool:
         log.error("cannot unmount a volume: %s", error)
         return False
     return True
-
-
-def remove_tree(path: Path) -> None:
-    """As `rm -rf`, also of directories that their owner made read-only."""
-    shutil.rmtree(path, ignore_errors=True)
-    if not path.exists():
-        return
-    for parent, directories, _ in os.walk(path):
-        for directory in (Path(parent, name) for name in directories):
-            with contextlib.suppress(OSError):
-                if not directory.is_symlink():
-                    directory.chmod(0o700)
-    shutil.rmtree(path, ignore_errors=True)
 
 
 def _is_own(link: Path) -> bool:

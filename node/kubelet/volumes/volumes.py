@@ -10,6 +10,7 @@ import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
@@ -127,7 +128,7 @@ class Volumes:
         doomed = directory / "volumes" if only_volumes else directory
         # Never through a mount: what is there is not the pod's.
         if doomed.exists() and node_mounts.release(directory):
-            node_mounts.remove_tree(doomed)
+            remove_tree(doomed)
 
     def exist(self, uid: str) -> bool:
         return (self._root / uid / "volumes").exists()

@@ -9,6 +9,7 @@ from concurrent.futures import Executor
 from dataclasses import replace
 from typing import TypeVar
 
+from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import (
@@ -22,7 +23,6 @@ from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
-from podling.node.runtime.cri.record_files import remove_tree
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.shim.protocol import ErrorCode, ExecSpec, ShimError

@@ -10,9 +10,7 @@ Configurations may hold secrets (environment variables), hence files are 0600.
 """
 
 import base64
-import contextlib
 import os
-import shutil
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
@@ -120,17 +118,6 @@ class RecordFiles:
 
     def record_path(self, sandbox_id: str, container_id: str) -> Path:
         return self.folder(sandbox_id) / f"container-{container_id}.json"
-
-
-def remove_tree(folder: Path) -> None:
-    """Remove what containers wrote, also directories that they made read-only. Blocks."""
-    shutil.rmtree(folder, ignore_errors=True)
-    for parent, names, _ in os.walk(folder):
-        for path in (Path(parent, name) for name in names):
-            if not path.is_symlink():
-                with contextlib.suppress(OSError):
-                    path.chmod(0o700)
-    shutil.rmtree(folder, ignore_errors=True)
 
 
 def _of_node(name: str) -> str:

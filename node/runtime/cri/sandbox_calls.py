@@ -7,6 +7,7 @@ from concurrent.futures import Executor
 from functools import partial
 from pathlib import Path
 
+from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import CONTAINER, Feature, default_level
@@ -17,7 +18,6 @@ from podling.node.runtime.cri import isolation, levels, statuses
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_table import PodTable
-from podling.node.runtime.cri.record_files import remove_tree
 from podling.node.runtime.cri.records import SandboxRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.shim import process_table

@@ -10,7 +10,6 @@ DIRECTORY removed.
 import gc
 import logging
 import os
-import shutil
 import socket
 import sys
 from pathlib import Path
@@ -20,12 +19,14 @@ from setproctitle import setproctitle
 
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.file_trees import remove_tree
 from podling.launcher import cluster_file, cluster_network, credentials
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.launcher.forking import fork_server, preloading, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
+from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
 
@@ -132,8 +133,8 @@ def serve(root: Path, descriptors: Descriptors) -> int:
         api_servers=cluster_file.load(layout.cluster_file).api_processes,
         tether=descriptors.tether,
     )
-    if server.serve():
-        shutil.rmtree(layout.root, ignore_errors=True)
+    if server.serve() and all(map(node_mounts.release, layout.pod_directories())):
+        remove_tree(layout.root)
     listener.close()  # first: without the lock held the address counts as free
     os.close(descriptors.lock)
     return 0

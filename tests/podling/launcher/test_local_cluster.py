@@ -3,6 +3,7 @@
 import os
 import random
 import socket
+import subprocess
 import sys
 import threading
 from collections.abc import Iterator
@@ -14,7 +15,7 @@ import pytest
 from podling.launcher import addresses
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.forking import fork_client, process_lock
-from podling.launcher.layout import Layout
+from podling.launcher.layout import DirectoryError, Layout
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.private_files import locked
 from podling.launcher.waiting import Deadline, WaitTimeout
@@ -79,3 +80,26 @@ def test_one_deadline_holds_for_all_of_up_and_names_what_it_waited_for(tmp_path:
     with locked(layout.busy("launcher")), pytest.raises(WaitTimeout, match="another `up`"):
         cluster.up(ClusterSpec(), 0.1)
     assert not layout.cluster_file.exists()
+
+
+@pytest.mark.parametrize("folder", ["data", "images", "logs", "pki", "run"])
+def test_purge_refuses_a_directory_that_is_not_a_cluster(tmp_path: Path, folder: str) -> None:
+    for name in {folder, "run"}:
+        (tmp_path / name).mkdir()
+    (tmp_path / folder / "thesis").touch()
+    before = set(tmp_path.rglob("*"))
+    cluster = LocalCluster(Layout.at(tmp_path), random.Random(1), lambda text: None)
+    with pytest.raises(DirectoryError, match=f"{folder}/thesis"):
+        cluster.down(purge=True)
+    assert set(tmp_path.rglob("*")) == before
+
+
+def test_purge_removes_a_tree_of_any_depth_and_follows_no_link(tmp_path: Path) -> None:
+    layout = Layout.at(tmp_path / "c")
+    layout.create()
+    (tmp_path / "mine").mkdir(0o500)
+    subprocess.run(["mkdir", "-p", layout.volumes / ("a/" * 1200)], check=True)
+    (layout.volumes / ("a/" * 1200) / "link").symlink_to(tmp_path / "mine")
+    LocalCluster(layout, random.Random(1), lambda text: None).down(purge=True)
+    assert not layout.root.exists()
+    assert (tmp_path / "mine").stat().st_mode & 0o777 == 0o500
