@@ -65,7 +65,10 @@ NAT = (
         (f"iptables -A OUTPUT -p tcp --dport 10250 -j REJECT; {JOIN}", "port 10250 of vm1"),
         (f"iptables -A INPUT -s 192.168.77.2 -j REJECT; {JOIN}", "vm2 cannot connect"),
         (f"{NAT}; {JOIN}", "without NAT"),
-        (f"mkdir -p other/data/replica-1; {JOIN} --dir other", "the data of another cluster"),
+        (
+            f"mkdir -p other/data/replica-1 other/logs other/pki other/run; {JOIN} --dir other",
+            "the data of another cluster",
+        ),
         pytest.param(JOIN.replace("77.1", "77.99"), "TCP port 6445 is open", marks=slow),
         pytest.param(
             f"iptables -A INPUT -m length --length 1451:65535 -j DROP; {JOIN}", "MTU", marks=slow
