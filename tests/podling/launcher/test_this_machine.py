@@ -2,7 +2,6 @@
 
 import os
 import random
-import time
 from pathlib import Path
 
 import pytest
@@ -29,7 +28,7 @@ def test_a_sub_path_that_is_still_mounted_keeps_its_files(tmp_path: Path) -> Non
         except PermissionError:
             pytest.skip("needs the right to mount")
     try:
-        ThisMachine(layout, time.time)._delete(name)
+        ThisMachine(layout, lambda: 0.0)._delete(name)
     finally:
         node_mounts.release(pod)
     assert (tmp_path / "mine/thesis").exists()
