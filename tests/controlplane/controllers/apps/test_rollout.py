@@ -67,6 +67,8 @@ def test_the_new_one_grows_into_the_room_there_is(
         ((1, 0), {"a": (2, 2), "b": (2, 0)}, {"b": 1}),
         ((4, 4), {"a": (1, 1), "b": (1, 1)}, {"a": 0, "b": 0}),
         ((4, 4), {}, {}),
+        # scaled down already, but its status does not show it yet
+        ((2, 1), {"o": (3, 4)}, {"o": 2}),
     ],
 )
 def test_old_ones_give_up_what_is_not_needed(
