@@ -100,7 +100,7 @@ def parse(value: str | int | float) -> Quantity:
 def canonical(value: str | int | float) -> str:
     """The form in which a quantity is stored. Raises QuantityError."""
     if not isinstance(value, str):
-        return str(parse(value))
+        return _stored(parse(value))
     return _canonical_text(value.strip())
 
 
@@ -115,7 +115,14 @@ def rounded_to_milli(text: str) -> str:
 @lru_cache(maxsize=4096)
 def _canonical_text(text: str) -> str:
     quantity = parse(text)
-    return text if _is_kept(text) else str(quantity)
+    return text if _is_kept(text) else _stored(quantity)
+
+
+def _stored(quantity: Quantity) -> str:
+    """Raises QuantityError if its text has outgrown the limits, and could not be read again."""
+    text = str(quantity)
+    _parse_text(text)
+    return text
 
 
 def _is_kept(text: str) -> bool:
@@ -187,7 +194,7 @@ def _print_binary(amount: int) -> str:
 
 def _print_decimal(nanos: int, as_exponent: bool) -> str:
     exponent = -9
-    while nanos and nanos % 1000 == 0 and exponent < 18:
+    while nanos and nanos % 1000 == 0 and (as_exponent or exponent < 18):
         nanos //= 1000
         exponent += 3
     if not nanos:

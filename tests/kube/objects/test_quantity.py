@@ -121,3 +121,9 @@ def test_reading_agrees_with_exact_arithmetic(number: object, suffix: str) -> No
 def test_any_text_is_a_quantity_or_a_quantity_error(text: str) -> None:
     with contextlib.suppress(QuantityError):
         assert quantity.canonical(quantity.canonical(text)) == quantity.canonical(text)
+
+
+def test_what_is_stored_can_be_parsed_again() -> None:
+    assert quantity.canonical(1e271) == "10e270"
+    with pytest.raises(QuantityError):
+        quantity.canonical("1000000e512")
