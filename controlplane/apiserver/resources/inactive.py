@@ -23,7 +23,6 @@ REASONS: Final[Mapping[Kind, str]] = {
     kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.NETWORK_POLICY: "traffic between pods of one machine is not filtered",
     kinds.PRIORITY_LEVEL_CONFIGURATION: _NO_QUEUES,
-    kinds.RUNTIME_CLASS: "every pod runs as processes of the node, whatever its handler",
     kinds.STORAGE_VERSION_MIGRATION: "stored objects are rewritten when they change",
     kinds.VALIDATING_ADMISSION_POLICY: _NO_POLICIES,
     kinds.VALIDATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
