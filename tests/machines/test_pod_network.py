@@ -146,3 +146,11 @@ def test_on_each_side_of_a_cut_a_service_answers_from_what_is_there(lan: Lan, ne
     wait_for_pods(two, "b")
     one("podling chaos heal")
     wait_for_pods(one, "ab")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
+def test_the_network_of_two_machines_conforms(lan: Lan) -> None:
+    one, _ = lan.cluster("node")
+    one("podling conformance --needs N --patience 2 --workers 3 -- --tb=short")
