@@ -19,6 +19,11 @@ from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
+_CREDENTIALS = tuple(map(os.path.expanduser, (
+    "/etc/shadow", "/etc/shadow-", "/etc/ssh", "/etc/ssl/private", "~/.aws", "~/.azure",
+    "~/.config/gcloud", "~/.docker", "~/.git-credentials", "~/.gnupg", "~/.kube", "~/.netrc",
+    "~/.ssh",
+)))  # fmt: skip
 _PROPAGATION = {"private": linux.MS_PRIVATE, "slave": linux.MS_SLAVE, "shared": linux.MS_SHARED}
 
 
@@ -57,10 +62,22 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
         os.chown(spec.root.home, sandbox.spec.host_uid + spec.user, -1)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
-    for path in spec.root.masked_paths:
+    for path in (*spec.root.masked_paths, *_node_credentials(spec)):
         _mask(path)
     for mount in layers.writable if spec.root.read_only else ():
         linux.set_read_only(mount, recursive=False)
+
+
+def _node_credentials(spec: ProcessSpec) -> list[str]:
+    """To be masked in a container on the node's files, unless a volume is at, in or above them."""
+    if spec.root.layers or spec.root.privileged:
+        return []
+    targets = [bind.target for bind in spec.binds]
+    return [
+        path
+        for path in _CREDENTIALS
+        if not any(mount_plan.is_in(path, each) or mount_plan.is_in(each, path) for each in targets)
+    ]
 
 
 def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> _Volume:

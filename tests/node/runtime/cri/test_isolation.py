@@ -122,6 +122,7 @@ async def test_volumes_are_at_their_paths_in_a_read_only_root(node: Node) -> Non
          "id -u; touch ~/a /tmp/a; id -g > /dev/stdout", "7 8"),
         ("", {"run_as_user": {"value": 0}, "capabilities": {"drop_capabilities": ["ALL"]}},
          "grep -cE 'Cap(Eff|Bnd):.0{16}' /proc/self/status", "2"),
+        ("", {}, "cat /etc/shadow 2>&- | wc -c", "0"),
         ("", {"no_new_privs": True}, "grep NoNewPrivs /proc/self/status", "NoNewPrivs: 1"),
         ("seccomp", {"seccomp": DEFAULT_SECCOMP}, "unshare -U true 2>&- || echo denied", "denied"),
         ("supplemental_groups", {"run_as_user": {"value": 7}, "supplemental_groups": [5]},
