@@ -109,7 +109,8 @@ class LocalCluster:
         deadline = Deadline(timeout)
         path = spec.scheduler_config
         profiles = scheduler_config.read(Path(path), self._say) if path else None
-        self._defer_to_supervisor(deadline)
+        if self.layout.cluster_file.exists():
+            self._defer_to_supervisor(deadline)
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
             cluster, listener = self._load_or_design(spec)
             self._network.hold(cluster.network)

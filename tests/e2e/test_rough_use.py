@@ -145,7 +145,7 @@ def test_a_deleted_node_is_registered_again_by_up(podling: Shell) -> None:
 
 
 def test_a_port_of_any_part_in_use_is_named(podling: Shell) -> None:
-    podling("up", *SMALL)
+    podling("up", *SMALL, "--network=loopback")
     cluster = cluster_file.load(podling.root / "cluster.yaml")
     (replica,), (node,) = cluster.replicas, cluster.nodes
     for address in (
