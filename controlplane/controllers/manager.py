@@ -89,6 +89,8 @@ class ControllerConfig:
     """The range that Services of type LoadBalancer get an address of; empty: they get none."""
     node_monitor_grace_period: float = 50.0
     """How long a node may be silent before it counts as unreachable."""
+    partitions: bool = False
+    """Whether a node can be cut off and run on, as it can on another machine."""
     root_ca: str = ""
     """The certificate (PEM) that every namespace gets in `kube-root-ca.crt`; empty: none."""
     service_account_key: bytes = b""
@@ -186,7 +188,9 @@ class ControllerManager:
             ),
             EndpointsController(context, workers),
             EndpointsMirroringController(named("endpoint-slice-mirroring-controller"), workers),
-            TaintEvictionController(named("taint-eviction-controller"), workers),
+            TaintEvictionController(
+                named("taint-eviction-controller"), workers, partitions=config.partitions
+            ),
             ClusterRoleAggregationController(context),
             *(InUseProtectionController(context, kind, workers) for kind in PROTECTED),
             PodGcController(context, workers, config.missing_node_quarantine),

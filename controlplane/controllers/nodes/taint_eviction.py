@@ -20,6 +20,8 @@ from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
 
+OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
+STATEFUL_POD = "statefulset.kubernetes.io/pod-name"
 EVICTED = ("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint")
 
 
@@ -31,10 +33,18 @@ class Eviction:
     force: bool
 
 
-def plan_eviction(pod: Object, node: Object, now: float, noticed: float) -> Eviction | None:
-    """Whether and when a pod has to leave its node, whose taints were first `noticed` then."""
+def plan_eviction(
+    pod: Object, node: Object, now: float, noticed: float, *, partitions: bool = False
+) -> Eviction | None:
+    """Whether and when a pod has to leave its node, whose taints were first `noticed` then.
+
+    With `partitions`, an unreachable node may still run its pods. A StatefulSet's pod then keeps
+    its name until the node is deleted or declared out of service, so that it never runs twice.
+    """
     evicting = taints_of(node, NO_EXECUTE)
-    force = any(taint.get("key") == taints.UNREACHABLE for taint in evicting)
+    keys = {taint.get("key") for taint in evicting}
+    at_most_one = partitions and STATEFUL_POD in meta.labels(pod)
+    force = taints.UNREACHABLE in keys and (not at_most_one or OUT_OF_SERVICE in keys)
     if meta.is_deleting(pod):
         if not force:
             return None
@@ -51,7 +61,8 @@ class TaintEvictionController:
 
     name = "taint-eviction"
 
-    def __init__(self, context: ControllerContext, workers: int) -> None:
+    def __init__(self, context: ControllerContext, workers: int, *, partitions: bool) -> None:
+        self._partitions = partitions
         self._context = context
         self._nodes = context.informers.informer(kinds.NODE)
         self._pods = context.informers.informer(kinds.POD)
@@ -98,7 +109,8 @@ class TaintEvictionController:
         now = self._context.clock()
         eviction = None
         if pod is not None and node is not None:
-            eviction = plan_eviction(pod, node, now, self._noticed.setdefault(key, now))
+            noticed = self._noticed.setdefault(key, now)
+            eviction = plan_eviction(pod, node, now, noticed, partitions=self._partitions)
         if pod is None or eviction is None:
             self._noticed.pop(key, None)
             return DONE

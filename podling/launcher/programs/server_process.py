@@ -243,6 +243,7 @@ class Managers:
             node_cidr_mask_size=cluster.node_cidr_mask_size,
             load_balancer_pool=cluster.load_balancer_network,
             node_monitor_grace_period=self._timings.node_monitor_grace_period,
+            partitions=cluster.machine is not None,
             node_autoscaler=self._node_autoscaler(cluster),
             pod_failure_backoff=self._timings.restart_backoff,
             autoscaler=AutoscalerConfig(sync_period=self._timings.autoscaler_sync_period),

@@ -95,6 +95,15 @@ def test_a_pod_stays_as_long_as_it_tolerates(victim: Object, seconds: float | No
     assert found is None or found.force
 
 
+@pytest.mark.parametrize("fenced", [False, True])
+def test_a_stateful_pod_behind_a_partition_keeps_its_name_until_it_is_fenced(fenced: bool) -> None:
+    victim = pod()
+    victim["metadata"]["labels"] = {"statefulset.kubernetes.io/pod-name": "db-0"}
+    fence = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
+    lost = node(taints=[UNREACHABLE, fence] if fenced else [UNREACHABLE])
+    assert plan_eviction(victim, lost, NOW, NOW, partitions=True).force == fenced
+
+
 def test_on_a_node_that_can_be_reached_pods_are_stopped_in_good_order() -> None:
     mild = {"key": taints.NOT_READY, "effect": "NoExecute"}
     found = plan_eviction(pod(), node(taints=[mild]), NOW, NOW)
