@@ -23,10 +23,12 @@ def files(kube: Client, namespace: str, *volumes: list[Json]) -> list[list[str]]
     """The certificates that a pod finds in each file, of volumes with these sources."""
     names = [f"v{number:03}" for number in range(len(volumes))]
     mounts = [{"name": name, "mountPath": f"/var/run/bundles/{name}"} for name in names]
-    script = "for file in /var/run/bundles/*/*; do stat -L -c 'mode %a' $file; cat $file; done"
+    script = "cd /var/run/bundles; stat -L -c %a */*; tail -v -n +1 */*"
     specs = [volume(name, *sources) for name, sources in zip(names, volumes, strict=True)]
     printed = output(kube, namespace, container(script, volumeMounts=mounts), volumes=specs)
-    return [sorted(CERTIFICATE.findall(text)) for text in printed.split("mode 644")[1:]]
+    modes, *texts = printed.split("==> ")
+    assert set(modes.split()) == {"644"}
+    return [sorted(CERTIFICATE.findall(text)) for text in texts]
 
 
 def by_name(bundle: Json) -> Json:
