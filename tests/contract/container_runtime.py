@@ -53,7 +53,7 @@ class Events:
                             return event.snapshot
                     await self.news.wait()
         except TimeoutError:
-            raise AssertionError(f"waited in vain for {what}; saw {self.seen}") from None
+            raise AssertionError(f"timed out waiting for {what}; saw {self.seen}") from None
 
 
 @asynccontextmanager
@@ -93,6 +93,8 @@ async def create(running: Running, sandbox_id: str, name: str = "app", attempt: 
         command=[word.encode() for word in running.command(name)],
         annotations={SPEC_HASH: "0123abcd"},
         log_path=f"{name}-{attempt}.log",
+        # Where `Running.end` can leave a file for the container.
+        mounts=[cri.Mount(host_path=sandbox.log_directory, container_path=sandbox.log_directory)],
     )
     return await running.client.create_container(sandbox_id, config, sandbox)
 

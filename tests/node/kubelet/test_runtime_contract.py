@@ -20,15 +20,14 @@ from tests.node.runtime.launched import PATH, ShimProcess
 class RunningReal:
     client: RuntimeClient
     log_directory: Path
-    folder: Path
 
     def command(self, name: str) -> list[str]:
-        code = self.folder / f"{name}.code"
+        code = self.log_directory / "web" / f"{name}.code"
         script = f"until [ -s {code} ]; do sleep 0.01; done; exit $(cat {code})"
         return ["sh", "-c", script]
 
     def end(self, pod: str, name: str, code: int) -> None:
-        (self.folder / f"{name}.code").write_text(str(code))
+        (self.log_directory / pod / f"{name}.code").write_text(str(code))
 
 
 class TestRuntimeServer(RuntimeContract):
@@ -54,7 +53,7 @@ class TestRuntimeServer(RuntimeContract):
             )
             await server.start()
             client = RuntimeClient(str(config.socket_path), system_wall_clock)
-            yield RunningReal(client, folder / "logs", folder)
+            yield RunningReal(client, folder / "logs")
             await client.close()
             await server.stop()
             shim.close()
