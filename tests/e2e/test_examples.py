@@ -84,6 +84,7 @@ def test_a_canary_gets_a_share_of_the_traffic_and_is_promoted(
     eventually(lambda: versions() == {"version 2": 40}, 60, lambda: f"{versions()}")
 
 
+@pytest.mark.slow
 def test_an_autoscaler_follows_the_load_up_and_down(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
     kubectl("apply", "-f", str(EXAMPLES / "autoscaling.yaml"))

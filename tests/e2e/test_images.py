@@ -32,6 +32,7 @@ async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> Non
     assert "Successfully pulled image" in podling("kubectl", "get", "events")
 
 
+@pytest.mark.slow
 def test_a_saved_image_is_loaded_into_another_cluster(podling: Shell, tmp_path: Path) -> None:
     archive = tmp_path / "shop.tar"
     layout = tmp_path / "layout"

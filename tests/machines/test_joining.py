@@ -28,7 +28,7 @@ slow = pytest.mark.slow
 def two(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lan]:
     """vm1 with a replica, and vm2 as a node."""
     with closing(Lan(tmp_path_factory.mktemp("two"))) as lan:
-        lan.cluster("node")
+        lan.cluster("node", options="--network 10.44.0.0/16")
         yield lan
 
 
@@ -64,6 +64,7 @@ NAT = (
         (f"iptables -A INPUT -p tcp --dport 2380 -j REJECT; {JOIN}", "port 2380 of this machine"),
         (f"iptables -A OUTPUT -p tcp --dport 10250 -j REJECT; {JOIN}", "port 10250 of vm1"),
         (f"iptables -A INPUT -s 192.168.77.2 -j REJECT; {JOIN}", "vm2 cannot connect"),
+        (f"ip route add 10.44.7.0/24 dev eth0; {JOIN}", "network 10.44.0.0/16"),
         (f"{NAT}; {JOIN}", "without NAT"),
         (
             f"mkdir -p other/data/replica-1 other/logs other/pki other/run; {JOIN} --dir other",
