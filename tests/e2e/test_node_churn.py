@@ -184,16 +184,16 @@ class Churn:
         for name in list(self._wanted):
             await self.delete(name)
         await self.settled()
-        folders = [*self.node.data.glob("runtime/**/sandboxes"), self.node.shim_state / "processes"]
-        folders += [
-            self.node.data / name for name in ("kubelet/pods", "log/pods", "log/containers")
-        ]
+        folders = [self.node.shim_state / "processes"]
+        for name in ("runtime/sandboxes", "kubelet/pods", "log/pods", "log/containers"):
+            folders.append(self.node.data / name)
         for folder in folders:
             await until(lambda: not os.listdir(folder), f"{folder} to be empty")  # noqa: B023
         cgroups = ProcessFiles(self.node.shim_state).load_cgroup().values()
-        assert not [
-            name for path in cgroups for name in os.listdir(path) if name.startswith("pod-")
-        ]
+        await until(
+            lambda: not any(name.startswith("pod-") for at in cgroups for name in os.listdir(at)),
+            "the pods' cgroups to be removed",
+        )
 
 
 def _is_settled(pod: Object) -> bool:
