@@ -1,6 +1,8 @@
 """StatefulSet: pods that keep their names and their claims."""
 
+import contextlib
 from collections.abc import Sequence
+from functools import partial
 
 from podling.controlplane.controllers import batches, pod_state
 from podling.controlplane.controllers.apps import stateful_claims, stateful_pods
@@ -96,19 +98,34 @@ class StatefulSetController(Controller):
         return RequeueAfter(min(waits)) if waits else DONE
 
     async def _carry_out(self, stateful_set: Object, plan: StatefulPlan) -> Failure | None:
-        async def claim(pod: Object) -> None:
-            await self._make_claims(stateful_set, pod)
-
+        claim = partial(self._make_claims, stateful_set)
+        release = partial(self._release_claims, stateful_set)
         failure = await batches.all_of(plan.create, claim, self.name)
         if failure is not None:
             return failure
         failure = await self._pods.create(stateful_set, plan.create)
-        return await self._pods.delete(stateful_set, plan.delete) or failure
+        # A pod is deleted only once its claims have the right owners.
+        return (
+            await batches.all_of(plan.delete, release, self.name)
+            or await self._pods.delete(stateful_set, plan.delete)
+            or failure
+        )
+
+    async def _release_claims(self, stateful_set: Object, pod: Object) -> None:
+        """Reads past the cache: after the pod is gone, no later sync corrects the owners."""
+        for wanted in stateful_claims.claims(stateful_set, pod):
+            with contextlib.suppress(NotFound):
+                claim = await self.context.client.get(
+                    kinds.PERSISTENT_VOLUME_CLAIM, meta.name(wanted), meta.namespace(wanted)
+                )
+                await self._set_owners(stateful_set, pod, claim)
 
     async def _make_claims(self, stateful_set: Object, pod: Object) -> None:
         for claim in stateful_claims.claims(stateful_set, pod):
             if self._claims.get(meta.key(claim)) is not None:
                 continue
+            owners = stateful_claims.owner_references(stateful_set, pod, claim)
+            claim["metadata"]["ownerReferences"] = owners
             try:
                 await self.context.client.create(kinds.PERSISTENT_VOLUME_CLAIM, claim)
             except AlreadyExists:
@@ -141,6 +158,9 @@ class StatefulSetController(Controller):
     async def _keep_identities(self, stateful_set: Object, pods: Sequence[Object]) -> None:
         """Labels of adopted pods, missing claims of pods that wait, and owners of all claims."""
         for pod in pods:
+            for wanted in stateful_claims.claims(stateful_set, pod):
+                if claim := self._claims.get(meta.key(wanted)):
+                    await self._set_owners(stateful_set, pod, claim)
             if meta.is_deleting(pod):
                 continue
             if labels := stateful_pods.missing_labels(stateful_set, pod):
@@ -148,14 +168,12 @@ class StatefulSetController(Controller):
                 await self._patch(kinds.POD, pod, patch)
             if pod_state.phase(pod) == "Pending":
                 await self._make_claims(stateful_set, pod)
-            for wanted in stateful_claims.claims(stateful_set, pod):
-                claim = self._claims.get(meta.key(wanted))
-                if claim is None:
-                    continue
-                owners = stateful_claims.owner_references(stateful_set, pod, claim)
-                if owners != list(meta.owner_references(claim)):
-                    owned = {"metadata": {"ownerReferences": owners or None}}
-                    await self._patch(kinds.PERSISTENT_VOLUME_CLAIM, claim, owned)
+
+    async def _set_owners(self, stateful_set: Object, pod: Object, claim: Object) -> None:
+        owners = stateful_claims.owner_references(stateful_set, pod, claim)
+        if owners != list(meta.owner_references(claim)):
+            owned = {"metadata": {"ownerReferences": owners or None}}
+            await self._patch(kinds.PERSISTENT_VOLUME_CLAIM, claim, owned)
 
     async def _patch(self, kind: kinds.Kind, obj: Object, patch: Object) -> None:
         try:

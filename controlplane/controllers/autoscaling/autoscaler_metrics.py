@@ -141,7 +141,8 @@ def _not_served(spec: Object, namespace: str) -> MetricFailure:
             place = f"{about['kind']} {namespace}/{about['name']}"
             message, of = f"unable to get metric {name} on {place}: {missing}", "object"
         case _:
-            message = f"unable to get external metric {namespace}/{name}: {missing}"
+            selector = source["metric"].get("selector") or "nil"
+            message = f"unable to get external metric {namespace}/{name}/{selector}: {missing}"
             of = f"{name} external"
     summary = f"failed to get {of} metric value: {message}"
     return MetricFailure(f"FailedGet{kind}Metric", message, summary)

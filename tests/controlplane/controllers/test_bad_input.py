@@ -102,3 +102,23 @@ async def test_what_a_quota_refuses_is_reported_and_created_when_it_is_lifted(us
     await user.delete(kinds.RESOURCE_QUOTA, "none")
     await user.until("both run", lambda: len(user.ready("")) == 2)
     await user.until_condition(DEPLOYMENT, "web", "Progressing")
+
+
+@simulated()
+async def test_metrics_that_no_api_serves_are_reported(user: User) -> None:
+    source = {"metric": {"name": "load"}, "target": {"type": "AverageValue", "averageValue": "1"}}
+    described = {"describedObject": {"apiVersion": "v1", "kind": "Service", "name": "a"}}
+    for kind, more, message in (
+        ("Pods", {}, "unable to get metric load: "),
+        ("Object", described, "unable to get metric load on Service default/a: "),
+        ("External", {}, "unable to get external metric default/load/nil: "),
+    ):
+        name, reason = kind.lower(), f"FailedGet{kind}Metric"
+        metrics = [{"type": kind, name: source | more}]
+        await user.create(DEPLOYMENT, name, workload(name))
+        await user.create(AUTOSCALER, name, specs.autoscaler(name, metrics=metrics))
+        await asyncio.sleep(1 * MINUTES)
+        assert reason in reasons(user.state.get(AUTOSCALER, name))
+        [event] = events(user, name, reason)
+        assert event["message"].startswith(message)
+        assert len(events(user, name, "FailedComputeMetricsReplicas")) == 1

@@ -8,6 +8,7 @@ import asyncio
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import Any
 
 from prometheus_client import CollectorRegistry
@@ -26,7 +27,7 @@ from podling.controlplane.controllers.manager import ControllerConfig, Controlle
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError
+from podling.kube.client.transport import HttpRequest, HttpResponse, HttpStream, TransportError
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.kinds import Kind
@@ -63,6 +64,13 @@ class ControllersTransport(InProcessTransport):
 
     cut = ""
     """Requests that begin so, such as `DELETE /api/v1/namespaces/web`, do not get through."""
+    unwatched = ""
+    """A plural. Watches of it that begin from now on deliver nothing: the cache lags forever."""
+
+    async def stream(self, request: HttpRequest, *, timeout: float) -> HttpStream:
+        if request.path.endswith(f"/{self.unwatched}"):
+            request = replace(request, query={**request.query, "labelSelector": "absent"})
+        return await super().stream(request, timeout=timeout)
 
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
         if self.cut and f"{request.method} {request.path}".startswith(self.cut):
@@ -129,7 +137,7 @@ class World:
                 while not await holds():  # noqa: ASYNC110 the API has no event for "any change"
                     await asyncio.sleep(0.005)
         except TimeoutError:
-            raise AssertionError(f"in vain: {what}") from None
+            raise AssertionError(f"timed out: {what}") from None
 
     async def until_counts(self, name: str, **wanted: int) -> Object:
         """Wait for numbers in the status of a Deployment; returns it."""

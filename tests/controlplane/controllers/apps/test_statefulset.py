@@ -1,0 +1,46 @@
+"""The retention policy of claims holds whatever the cache has seen."""
+
+import pytest
+
+from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
+from podling.kube.kinds import POD, STATEFUL_SET
+from podling.kube.objects import meta
+from podling.simulate.cluster.scenarios import specs
+from tests.controlplane.controllers.world import ControllersTransport, World, running
+
+
+async def create_set(world: World) -> None:
+    spec = specs.workload(
+        "db",
+        volumeClaimTemplates=[{"metadata": {"name": "data"}, "spec": specs.claim()}],
+        persistentVolumeClaimRetentionPolicy={"whenScaled": "Delete", "whenDeleted": "Delete"},
+    )
+    await world.make(STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec})
+
+    async def has_pod() -> bool:
+        return not await world.gone(POD, "db-0")
+
+    await world.until("the pod exists", has_pod)
+
+
+async def is_owned_by(world: World, name: str) -> bool:
+    owners = meta.owner_references(await world.get(CLAIM, "data-db-0"))
+    return [one["name"] for one in owners] == [name]
+
+
+async def test_a_claim_that_is_not_cached_gets_its_owners(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ControllersTransport, "unwatched", CLAIM.plural)
+    async with running() as world:
+        await create_set(world)
+        assert await is_owned_by(world, "db")
+        await world.patch(STATEFUL_SET, "db", {"spec": {"replicas": 0}})
+        await world.until("the pod is gone", lambda: world.gone(POD, "db-0"))
+        assert await is_owned_by(world, "db-0")
+
+
+async def test_scaling_down_takes_the_claim_of_a_pod_that_is_terminating(cluster: World) -> None:
+    await create_set(cluster)
+    await cluster.patch(POD, "db-0", {"metadata": {"finalizers": ["example.com/hold"]}})
+    await cluster.client.delete(POD, "db-0", "default")
+    await cluster.patch(STATEFUL_SET, "db", {"spec": {"replicas": 0}})
+    await cluster.until("the pod owns its claim", lambda: is_owned_by(cluster, "db-0"))
