@@ -29,9 +29,11 @@ def test_a_scenario_ends_as_it_does_without_faults(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_all_scenarios_with_more_seeds() -> None:
-    result = CliRunner().invoke(simulate, ["cluster", "--seed=1", "--seeds=6"])
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_all_scenarios_with_more_seeds(seed: int, name: str) -> None:
+    result = CliRunner().invoke(simulate, ["cluster", f"--seed={seed}", f"--scenario={name}"])
     assert result.exit_code == 0, result.output
 
 
