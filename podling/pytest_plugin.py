@@ -12,6 +12,10 @@
 
     @pytest.mark.podling(fresh=True, replicas=3, nodes=2)
 
+One that writes the status of built-in kinds itself, as with envtest, turns controllers off:
+
+    @pytest.mark.podling(nodes=0, controllers="")  # or "*,-deployment"
+
 A cluster ends with its pytest process, in whatever way that ends.
 
 This module is imported by every pytest run on a machine that has Podling installed, so it imports
@@ -32,8 +36,8 @@ if TYPE_CHECKING:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
-        "podling(fresh=False, replicas=1, nodes=1, hollow_nodes=0): the cluster for this test; "
-        "fresh=True makes one for this test alone",
+        "podling(fresh=False, replicas=1, nodes=1, hollow_nodes=0, controllers='*'): "
+        "the cluster for this test; fresh=True makes one for this test alone",
     )
 
 

@@ -9,11 +9,13 @@ remembered in an earlier term is held true.
 
 import asyncio
 import logging
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit.components import Component
+from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.apps.daemonset import DaemonSetController
 from podling.controlplane.controllers.apps.deployment import DeploymentController
 from podling.controlplane.controllers.apps.disruption import DisruptionController
@@ -76,6 +78,9 @@ from podling.kube import kinds
 
 log = logging.getLogger(__name__)
 
+#: Controllers, each with its name in `selection.NAMES` without the suffix `-controller`.
+Named = Iterator[tuple[str, Component]]
+
 
 @dataclass(frozen=True, slots=True)
 class ControllerConfig:
@@ -83,6 +88,8 @@ class ControllerConfig:
 
     cluster_cidr: str
     """The range that nodes' pod networks are cut from, such as `127.7.64.0/18`."""
+    controllers: str = selection.ALL
+    """Which of them run; see `selection.enabled`."""
     node_cidr_mask_size: int = 24
     """Length of the prefix of one node's network."""
     load_balancer_pool: str = ""
@@ -98,7 +105,7 @@ class ControllerConfig:
     signing_key: bytes = b""
     """PEM: the key of `root_ca`, which signs approved certificates; empty: nothing is signed."""
     api_server: str = ""
-    """Its URL, for `kube-public/cluster-info`; empty: nobody is told."""
+    """Its URL, for `kube-public/cluster-info`; empty: it is not published."""
     missing_node_quarantine: float = 40.0
     """How long the pods of a node that was deleted stay."""
     terminated_pod_gc_threshold: int = 12_500
@@ -107,7 +114,7 @@ class ControllerConfig:
     """Until a Job replaces its first failed pod; doubles with each further failure."""
     autoscaler: AutoscalerConfig = field(default_factory=AutoscalerConfig)
     volume_directory: Path | None = None
-    """Holds the volumes of Podling's own drivers; None: nobody makes any."""
+    """Holds the volumes of Podling's own drivers; None: none are provisioned."""
     max_endpoints_per_slice: int = 100
     node_autoscaler: NodeAutoscalerConfig | None = None
     """None: the cluster keeps its nodes."""
@@ -134,6 +141,7 @@ class ControllerManager:
         self._config = config
         self._provider = provider
         self._context = context
+        self._enabled = selection.enabled(config.controllers)
         # A range that cannot be cut is found out at once, rather than by the first leader.
         self._range = Range(config.cluster_cidr, config.node_cidr_mask_size)
         self._served = ServedKinds(context, kinds.STORED, config.discovery_period)
@@ -162,95 +170,99 @@ class ControllerManager:
                 await controller.stop()
 
     def _build(self) -> list[Component]:
-        """In the order of starting: what others wait for comes first.
+        """The enabled controllers in the order of starting: what others wait for comes first.
 
         Events are recorded under the names that upstream's controllers have there.
         """
-        config, context = self._config, self._context
-        workers, named = config.concurrent_syncs, context.named
-        return [
-            NodeIpamController(named("cidrAllocator"), self._range),
-            NamespaceContentsController(context, workers, config.root_ca),
-            NodeLifecycleController(
-                named("node-controller"), workers, config.node_monitor_grace_period
-            ),
-            ReplicaSetController(named("replicaset-controller"), workers),
-            ReplicaSetController(
-                named("replication-controller"), workers, kinds.REPLICATION_CONTROLLER
-            ),
-            DeploymentController(named("deployment-controller"), workers),
-            DaemonSetController(named("daemonset-controller"), workers),
-            StatefulSetController(named("statefulset-controller"), workers),
-            JobController(named("job-controller"), workers, config.pod_failure_backoff),
-            CronJobController(named("cronjob-controller"), workers),
-            EndpointSliceController(
-                named("endpoint-slice-controller"), workers, config.max_endpoints_per_slice
-            ),
-            EndpointsController(context, workers),
-            EndpointsMirroringController(named("endpoint-slice-mirroring-controller"), workers),
-            TaintEvictionController(
-                named("taint-eviction-controller"), workers, partitions=config.partitions
-            ),
-            ClusterRoleAggregationController(context),
-            *(InUseProtectionController(context, kind, workers) for kind in PROTECTED),
-            PodGcController(context, workers, config.missing_node_quarantine),
-            FinishedPodsController(context, config.terminated_pod_gc_threshold),
-            DisruptionController(named("controllermanager"), workers, self._served),
-            HorizontalPodAutoscalerController(
-                named("horizontal-pod-autoscaler"), workers, self._served, config.autoscaler
-            ),
-            ClaimBindingController(named("persistentvolume-controller"), workers),
-            VolumeReclaimController(named("persistentvolume-controller"), workers),
-            VolumeResizer(named("volume_expand"), workers),
-            EphemeralVolumeController(named("ephemeral_volume"), workers),
-            PodClaimsController(named("resource_claim"), workers),
-            ClaimReleaseController(context, workers),
-            *self._volume_controllers(),
-            *self._identity_controllers(),
-            *self._cloud_controllers(),
-            *self._load_balancers(),
-            # These begin to follow every kind there is, and wait until they have.
-            ResourceQuotaController(context, workers, self._served),
-            NamespaceController(context, workers, self._served),
-            GarbageCollector(named("garbage-collector-controller"), workers, self._served),
+        areas = (
+            self._identity,
+            self._nodes,
+            self._workloads,
+            self._services,
+            self._storage,
+            self._housekeeping,
+        )
+        # Not selectable: no node becomes Ready without its range of addresses.
+        found: list[Component] = [
+            NodeIpamController(self._context.named("cidrAllocator"), self._range)
         ]
-
-    def _volume_controllers(self) -> list[Component]:
-        """Those that need a folder."""
-        if self._config.volume_directory is None:
-            return []
-        folders = self._folders or VolumeFolders(self._config.volume_directory)
-        context, workers = self._context, self._config.concurrent_syncs
-        return [
-            VolumeProvisioner(context, workers, folders),
-            VolumeDeleter(context, workers, folders),
-        ]
-
-    def _load_balancers(self) -> list[Component]:
-        if not self._config.load_balancer_pool:
-            return []
-        pool = IPv4Network(self._config.load_balancer_pool)
-        return [LoadBalancerController(self._context.named("service-controller"), pool)]
-
-    def _cloud_controllers(self) -> list[Component]:
-        if self._provider is None:
-            return []
-        found: list[Component] = [CloudNodeController(self._context, self._provider)]
-        if self._config.node_autoscaler is not None:
-            found.append(
-                NodeAutoscaler(self._context, self._config.node_autoscaler, self._provider)
-            )
+        if self._provider and (config := self._config.node_autoscaler):
+            found.append(NodeAutoscaler(self._context, config, self._provider))
+        for area in areas:
+            built = area(self._context, self._config.concurrent_syncs)
+            found += [one for name, one in built if f"{name}-controller" in self._enabled]
         return found
 
-    def _identity_controllers(self) -> list[Component]:
-        """Those that need a key, or something to tell."""
-        config, context = self._config, self._context
-        found: list[Component] = []
+    def _identity(self, context: ControllerContext, workers: int) -> Named:
+        config, root_ca = self._config, self._config.root_ca
+        yield "serviceaccount", NamespaceContentsController(context, workers, root_ca)
+        yield "clusterrole-aggregation", ClusterRoleAggregationController(context)
         if key := config.service_account_key:
-            found.append(TokenSecretsController(context, key, config.root_ca))
+            yield "serviceaccount-token", TokenSecretsController(context, key, root_ca)
         if config.signing_key:
-            authority = CertificateAuthority(config.root_ca.encode(), config.signing_key)
-            found.append(CertificatesController(context, authority))
+            authority = CertificateAuthority(root_ca.encode(), config.signing_key)
+            yield "certificatesigningrequest-signing", CertificatesController(context, authority)
         if config.api_server:
-            found.append(ClusterInfoController(context, config.api_server, config.root_ca))
-        return found
+            yield "bootstrap-signer", ClusterInfoController(context, config.api_server, root_ca)
+
+    def _nodes(self, context: ControllerContext, workers: int) -> Named:
+        grace, partitions = self._config.node_monitor_grace_period, self._config.partitions
+        lifecycle = context.named("node-controller")
+        eviction = context.named("taint-eviction-controller")
+        yield "node-lifecycle", NodeLifecycleController(lifecycle, workers, grace)
+        yield "taint-eviction", TaintEvictionController(eviction, workers, partitions=partitions)
+        if self._provider is not None:
+            yield "cloud-node", CloudNodeController(context, self._provider)
+
+    def _workloads(self, context: ControllerContext, workers: int) -> Named:
+        config, named = self._config, context.named
+        yield "replicaset", ReplicaSetController(named("replicaset-controller"), workers)
+        replication, kind = named("replication-controller"), kinds.REPLICATION_CONTROLLER
+        yield "replicationcontroller", ReplicaSetController(replication, workers, kind)
+        yield "deployment", DeploymentController(named("deployment-controller"), workers)
+        yield "daemonset", DaemonSetController(named("daemonset-controller"), workers)
+        yield "statefulset", StatefulSetController(named("statefulset-controller"), workers)
+        yield "job", JobController(named("job-controller"), workers, config.pod_failure_backoff)
+        yield "cronjob", CronJobController(named("cronjob-controller"), workers)
+        yield "disruption", DisruptionController(named("controllermanager"), workers, self._served)
+        autoscaler = HorizontalPodAutoscalerController(
+            named("horizontal-pod-autoscaler"), workers, self._served, config.autoscaler
+        )
+        yield "horizontal-pod-autoscaler", autoscaler
+        yield "resourceclaim", PodClaimsController(named("resource_claim"), workers)
+        yield "resourceclaim", ClaimReleaseController(context, workers)
+
+    def _services(self, context: ControllerContext, workers: int) -> Named:
+        size, named = self._config.max_endpoints_per_slice, context.named
+        slices = named("endpoint-slice-controller")
+        mirroring = named("endpoint-slice-mirroring-controller")
+        yield "endpointslice", EndpointSliceController(slices, workers, size)
+        yield "endpoints", EndpointsController(context, workers)
+        yield "endpointslice-mirroring", EndpointsMirroringController(mirroring, workers)
+        if self._config.load_balancer_pool:
+            pool = IPv4Network(self._config.load_balancer_pool)
+            yield "service-lb", LoadBalancerController(named("service-controller"), pool)
+
+    def _storage(self, context: ControllerContext, workers: int) -> Named:
+        binder, named = "persistentvolume-binder", context.named
+        for kind in PROTECTED:
+            protection = InUseProtectionController(context, kind, workers)
+            yield f"{kind.kind.lower()}-protection", protection
+        yield binder, ClaimBindingController(named("persistentvolume-controller"), workers)
+        yield binder, VolumeReclaimController(named("persistentvolume-controller"), workers)
+        yield "persistentvolume-expander", VolumeResizer(named("volume_expand"), workers)
+        yield "ephemeral-volume", EphemeralVolumeController(named("ephemeral_volume"), workers)
+        if self._config.volume_directory is not None:
+            folders = self._folders or VolumeFolders(self._config.volume_directory)
+            yield binder, VolumeProvisioner(context, workers, folders)
+            yield binder, VolumeDeleter(context, workers, folders)
+
+    def _housekeeping(self, context: ControllerContext, workers: int) -> Named:
+        config, pod_gc = self._config, "pod-garbage-collector"
+        yield pod_gc, PodGcController(context, workers, config.missing_node_quarantine)
+        yield pod_gc, FinishedPodsController(context, config.terminated_pod_gc_threshold)
+        # These begin to follow every kind there is, and wait until they have.
+        yield "resourcequota", ResourceQuotaController(context, workers, self._served)
+        yield "namespace", NamespaceController(context, workers, self._served)
+        collector = context.named("garbage-collector-controller")
+        yield "garbage-collector", GarbageCollector(collector, workers, self._served)

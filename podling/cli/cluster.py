@@ -60,6 +60,11 @@ def local_cluster(layout: Layout) -> LocalCluster:
     help="A KubeSchedulerConfiguration. The cluster keeps it; a new one restarts the replicas.",
 )
 @click.option(
+    "--controllers",
+    metavar="LIST",
+    help="Which controllers run, such as '*,-deployment'; '' for none. The cluster keeps the list.",
+)
+@click.option(
     "--timings",
     default="local",
     show_default=True,

@@ -12,6 +12,7 @@ from typing import TypeVar
 
 import yaml
 
+from podling.controlplane.controllers import selection
 from podling.kube.objects import names
 from podling.launcher.errors import LauncherError
 from podling.launcher.private_files import write_private
@@ -116,6 +117,8 @@ class Cluster:
     """Simulated nodes, all in one process."""
     scheduler_config: str = ""
     """The text of a KubeSchedulerConfiguration; empty: the default profile."""
+    controllers: str = selection.ALL
+    """Which of them run, as kube-controller-manager's `--controllers` says it."""
     machine: MachineEntry | None = None
     """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
     shared_volumes: str = ""
@@ -261,6 +264,7 @@ def _check(cluster: Cluster) -> None:
         raise ValueError("there is no replica")
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
+    selection.enabled(cluster.controllers)
     if cluster.max_pods < 1:
         raise ValueError(f"max_pods cannot be {cluster.max_pods}")
     if cluster.timings not in PROFILES:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from podling.aiokit import ids
+from podling.controlplane.controllers import selection
 from podling.kube.objects import own_volumes
 from podling.launcher import addresses, cluster_file
 from podling.launcher.cluster_file import Cluster
@@ -35,6 +36,8 @@ class ClusterSpec:
     """Also changes a cluster that exists; None: as many as it has."""
     scheduler_config: Path | str | None = None
     """The path of a KubeSchedulerConfiguration; also changes a cluster that exists."""
+    controllers: str | None = None
+    """Such as `*,-deployment`; empty: none run. Also changes a cluster that exists."""
     advertise: str = ""
     """The address at which other machines reach this one; empty: none can join."""
     name: str = ""
@@ -44,6 +47,12 @@ class ClusterSpec:
     etcd_cafile: Path | None = None
     etcd_certfile: Path | None = None
     etcd_keyfile: Path | None = None
+
+    def __post_init__(self) -> None:
+        try:
+            selection.enabled(self.controllers or "")
+        except ValueError as error:
+            raise LauncherError(f"--controllers: {error}") from None
 
 
 def design(

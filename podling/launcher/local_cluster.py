@@ -117,7 +117,7 @@ class LocalCluster:
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
-            cluster = self._reconfigure(cluster, spec.hollow_nodes, profiles)
+            cluster = self._reconfigure(cluster, spec, profiles)
             self._start_fork_server(cluster, listener, tether, deadline)
             for text in self._fork.ensure_credentials():
                 self._say(text)
@@ -221,15 +221,18 @@ class LocalCluster:
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 
-    def _reconfigure(self, cluster: Cluster, hollow: int | None, profiles: str | None) -> Cluster:
+    def _reconfigure(self, cluster: Cluster, spec: ClusterSpec, profiles: str | None) -> Cluster:
         """Apply what is not None, and stop the processes that have to read it again."""
-        changed = cluster
+        changed, hollow = cluster, spec.hollow_nodes
         if hollow is not None and hollow != cluster.hollow_nodes:
             self.stop([HOLLOW_NODES])
             changed = dataclasses.replace(changed, hollow_nodes=hollow)
         if profiles is not None and profiles != cluster.scheduler_config:
             self.stop([replica.name for replica in cluster.replicas])
             changed = dataclasses.replace(changed, scheduler_config=profiles)
+        if spec.controllers is not None and spec.controllers != cluster.controllers:
+            self.stop([replica.name for replica in cluster.replicas])
+            changed = dataclasses.replace(changed, controllers=spec.controllers)
         if changed is not cluster:
             cluster_file.save(changed, self.layout.cluster_file)
         return changed

@@ -35,6 +35,7 @@ from podling.controlplane.apiserver.server_leases.component_pods import ReplicaC
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.strategies import StrategyConfig
+from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
@@ -140,6 +141,7 @@ def _api_server(
                 ),
                 bootstrap_tokens=True,
             ),
+            disabled_plugins=_disabled_plugins(cluster),
             not_ready_toleration_seconds=toleration,
             unreachable_toleration_seconds=toleration,
         ),
@@ -164,6 +166,12 @@ def _api_server(
         _store_reports(store),
     )
     return ApiServer(config, store, dependencies)
+
+
+def _disabled_plugins(cluster: Cluster) -> frozenset[str]:
+    """Where no controller creates default ServiceAccounts, pods need none, as with envtest."""
+    has_accounts = selection.SERVICE_ACCOUNT in selection.enabled(cluster.controllers)
+    return frozenset(() if has_accounts else ["ServiceAccount"])
 
 
 def _grpc_server(
@@ -240,6 +248,7 @@ class Managers:
     def _controller_manager(self, layout: Layout, cluster: Cluster) -> ControllerManager:
         config = ControllerConfig(
             cluster_cidr=cluster.pod_network,
+            controllers=cluster.controllers,
             node_cidr_mask_size=cluster.node_cidr_mask_size,
             load_balancer_pool=cluster.load_balancer_network,
             node_monitor_grace_period=self._timings.node_monitor_grace_period,

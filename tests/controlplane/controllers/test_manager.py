@@ -1,7 +1,8 @@
-"""Terms of leadership."""
+"""Terms of leadership, and which controllers run in them."""
 
 import pytest
 
+from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.manager import ControllerConfig
 from podling.kube import kinds
 from tests.controlplane.controllers.objects import deployment
@@ -34,3 +35,17 @@ async def test_a_range_that_cannot_be_cut_is_refused_before_anything_runs() -> N
         async with running(ControllerConfig(cluster_cidr="127.9.64.0/28")):
             raise AssertionError("it runs")
     assert CONFIG.node_cidr_mask_size == 24
+
+
+@pytest.mark.parametrize(
+    ("given", "expected"),
+    [
+        ("", set()),
+        ("-job", set()),
+        ("podgc, job-controller", {"pod-garbage-collector-controller", "job-controller"}),
+        ("job,-job-controller", {"job-controller"}),
+        ("-job,*", selection.NAMES.keys() - {"job-controller"}),
+    ],
+)
+def test_controllers_are_selected_by_name_or_alias(given: str, expected: set[str]) -> None:
+    assert selection.enabled(given) == expected

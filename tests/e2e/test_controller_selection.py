@@ -1,0 +1,28 @@
+"""`podling up --controllers`, and the same in the pytest marker."""
+
+import pytest
+
+from podling.launcher.cluster_spec import ClusterSpec
+from podling.testing.cluster import TestCluster
+from tests.e2e.shell import Shell
+
+pytestmark = pytest.mark.e2e
+
+
+def test_an_unknown_controller_is_refused_before_anything_is_made(podling: Shell) -> None:
+    output = podling("up", "--controllers", "*,-jobs", fails=True)
+    assert '"-jobs" is not in the list of known controllers: bootstrapsigner, ' in output
+    assert not podling.root.exists()
+
+
+@pytest.mark.podling(fresh=True, replicas=1, nodes=0, controllers="deployment")
+def test_only_selected_controllers_run_until_the_selection_changes(
+    podling_cluster: TestCluster,
+) -> None:
+    kubectl = podling_cluster.kubectl
+    kubectl("create", "deployment", "web", "--image=web")
+    kubectl("wait", "deployment/web", "--for=condition=Progressing", "--timeout=80s")
+    kubectl("run", "without-account", "--image=web")
+    assert kubectl("get", "pods,serviceaccounts", "-o", "name").split() == ["pod/without-account"]
+    podling_cluster.up(ClusterSpec(controllers="*"))
+    kubectl("wait", "deployment/web", "--for=jsonpath={.status.replicas}=1", "--timeout=80s")
