@@ -1,20 +1,100 @@
-"""Removal of directories that untrusted programs have filled."""
+"""Walks and removes directories that untrusted programs have filled, and may still be changing.
+
+Unlike `os.fwalk` and `shutil.rmtree`, this enters no mount, and is limited neither by Python's
+stack nor by the number of open files: as fts(3), it holds one directory and ascends by `..`.
+"""
 
 import contextlib
-import shutil
-import subprocess
+import errno
+import os
+import stat
+from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 
-def remove_tree(path: Path) -> None:
-    """Remove a directory of any depth, also read-only parts; what cannot be removed stays.
+class Entry(NamedTuple):
+    """A name in a directory."""
 
-    Follows no symbolic link, but enters mounts: unmount them first. Blocks.
+    parent: int
+    """For `dir_fd`; valid until the walk continues."""
+    name: str
+    is_directory: bool
+
+
+class _Level(NamedTuple):
+    name: str
+    status: os.stat_result
+    waiting: list[tuple[str, bool]]
+
+
+def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
+    """Everything below `top`, a directory after its content. Follows no link below `top`. Blocks.
+
+    Skips mounted directories and those that cannot be read; `unlock` first gives the owner all
+    permissions on each. Raises OSError if `top` cannot be read, or if a directory is moved while
+    it is walked.
     """
-    with contextlib.suppress(RecursionError):
-        shutil.rmtree(path, ignore_errors=True)
-    # Unlike `shutil` and `os.walk`, these are not limited by Python's stack.
-    for command in (["rm", "-rf"], ["chmod", "-R", "u+rwX"], ["rm", "-rf"]):
+    current = os.open(top, os.O_PATH | os.O_DIRECTORY)
+    try:
+        mount, levels = _mount_id(current), [_read(current, "", unlock)]
+        while levels[-1].waiting or len(levels) > 1:
+            if not levels[-1].waiting:
+                name = levels.pop().name
+                left, current = current, _open("..", current)
+                os.close(left)
+                if not os.path.samestat(os.fstat(current), levels[-1].status):
+                    raise OSError(errno.ESTALE, "a directory in it was moved", str(top))
+                yield Entry(current, name, True)
+                continue
+            name, is_directory = levels[-1].waiting.pop()
+            if not is_directory:
+                yield Entry(current, name, False)
+                continue
+            with contextlib.suppress(OSError):
+                other = _open(name, current)
+                try:
+                    if _mount_id(other) == mount:
+                        levels.append(_read(other, name, unlock))
+                        current, other = other, current
+                finally:
+                    os.close(other)
+    finally:
+        os.close(current)
+
+
+def remove_tree(path: Path) -> bool:
+    """Remove a directory, also its read-only parts; returns whether it is gone. Blocks.
+
+    What is mounted below it stays, as does what cannot be removed, and a `path` that is a link.
+    """
+    with contextlib.suppress(OSError):
+        for parent, name, is_directory in () if path.is_symlink() else walk(path, unlock=True):
+            with contextlib.suppress(OSError):
+                (os.rmdir if is_directory else os.unlink)(name, dir_fd=parent)
+        path.rmdir()
+    return not os.path.lexists(path)
+
+
+def _open(name: str, parent: int) -> int:
+    return os.open(name, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=parent)
+
+
+def _read(directory: int, name: str, unlock: bool) -> _Level:
+    status, path = os.fstat(directory), f"/proc/self/fd/{directory}"
+    if unlock and ~status.st_mode & stat.S_IRWXU:
         with contextlib.suppress(OSError):
-            if path.is_dir() and not path.is_symlink():
-                subprocess.run([*command, "--", path], stderr=subprocess.DEVNULL, check=False)
+            os.chmod(path, status.st_mode | stat.S_IRWXU)
+    with os.scandir(f"{path}/.") as entries:  # Fails where `..` would fail later.
+        found = [(each.name, each.is_dir(follow_symlinks=False)) for each in entries]
+    return _Level(name, status, found)
+
+
+def _mount_id(descriptor: int) -> int:
+    """The device does not reveal a bind mount, but is all that gVisor and WSL 1 have."""
+    path = f"/proc/self/fdinfo/{descriptor}"
+    try:
+        with open(path, "rb", buffering=0) as info:
+            return int(info.read(256).partition(b"mnt_id:")[2].split()[0])
+    except (FileNotFoundError, IndexError):
+        return os.fstat(descriptor).st_dev

@@ -3,10 +3,11 @@
 import asyncio
 import contextlib
 import os
-import stat
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
+
+from podling.aiokit import file_trees
 
 SECONDS_PER_INODE = 0.001
 """For which a result is reused: about a hundred times as long as it took to get."""
@@ -41,20 +42,10 @@ class DiskMeter:
 
 def walk(directory: Path) -> DiskUsage:
     """What is below `directory` on its own file system. Follows no link below it; blocks."""
-    try:
-        device = directory.stat().st_dev
-    except OSError:
-        return DiskUsage()
     sizes: dict[int, int] = {}  # By inode: hard links count once.
-    waiting = [str(directory)]
-    while waiting:
-        # Containers change what is there meanwhile.
-        with contextlib.suppress(OSError), os.scandir(waiting.pop()) as entries:
-            for entry in entries:
-                with contextlib.suppress(OSError):
-                    found = entry.stat(follow_symlinks=False)
-                    if found.st_dev == device and found.st_ino not in sizes:
-                        sizes[found.st_ino] = found.st_blocks * 512
-                        if stat.S_ISDIR(found.st_mode):
-                            waiting.append(entry.path)
+    with contextlib.suppress(OSError):  # Containers change what is there meanwhile.
+        for entry in file_trees.walk(directory):
+            with contextlib.suppress(OSError):
+                found = os.lstat(entry.name, dir_fd=entry.parent)
+                sizes[found.st_ino] = found.st_blocks * 512
     return DiskUsage(sum(sizes.values()), len(sizes))

@@ -59,6 +59,9 @@ class KubeletConfig:
     """Amounts that replace those of the machine, such as `cpu: "4"`."""
     hidden_directory: Path | None = None
     """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
+    secrets_in_memory: bool = False
+    """Keep secret, projected and downwardAPI volumes on a tmpfs, if this user may mount one. It
+    outlives the kubelet, as pods do, until `node_mounts.release_node`."""
     eviction: EvictionPolicy = field(default_factory=EvictionPolicy)
     unsafe_sysctls: tuple[str, ...] = ()
     """Names, or patterns such as `net.*`, that pods may set besides the safe ones."""

@@ -359,6 +359,7 @@ class Kubelet:
                     self._config.volume_directory,
                     self._config.log_directory,
                     self._config.hidden_directory,
+                    self._config.secrets_in_memory,
                 ),
             ),
             messages=TerminationMessages(self._config.root_directory),

@@ -127,9 +127,9 @@ class Layout:
         """Where the node's shim remembers its processes."""
         return self.data(node) / "shim"
 
-    def pod_directories(self, node: str = "*") -> list[Path]:
-        """The kubelet's. A user's files may be mounted in them: release them before removal."""
-        return list(self.root.glob(f"data/{node}/kubelet/pods/*"))
+    def kubelet_directories(self, node: str = "*") -> list[Path]:
+        """Volumes may be mounted in them: release them before removal."""
+        return list(self.root.glob(f"data/{node}/kubelet"))
 
     @contextlib.contextmanager
     def reach(self, name: str) -> Iterator[str]:

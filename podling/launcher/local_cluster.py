@@ -7,7 +7,6 @@ import contextlib
 import dataclasses
 import os
 import random
-import shutil
 import signal
 import socket
 import subprocess
@@ -397,24 +396,25 @@ class LocalCluster:
                 leftovers.kill_leftovers(state)
             except StateError as error:
                 self._say(f"cannot look for what the pods of {state} left: {error}")
-        for pod in self.layout.pod_directories():
-            if not node_mounts.release(pod):
-                raise ClusterError(f"a volume below {pod} is still mounted: unmount it first")
+        for kubelet in self.layout.kubelet_directories():
+            if not node_mounts.release_node(kubelet):
+                raise ClusterError(f"a volume below {kubelet} is still mounted: unmount it first")
 
     def _purge(self, *, keep_volumes: bool) -> None:
         root = self.layout.root
         data = set(root.glob("data/*")) - {self.layout.volumes} if keep_volumes else {root / "data"}
         for folder in (*data, root / "images", root / "logs", root / "pki"):
-            remove_tree(folder)
+            if not remove_tree(folder):
+                self._say(f"kept in {folder}: mounts, and what this user may not remove")
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
         files += [self.layout.backup_schedule, self.layout.service, self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):
             file.unlink(missing_ok=True)
         # Last and in one step, because the lock is there, and another `up` may be waiting for it.
         removed = root / "removed"
-        shutil.rmtree(removed, ignore_errors=True)
+        remove_tree(removed)
         (root / "run").rename(removed)
-        shutil.rmtree(removed, ignore_errors=True)
+        remove_tree(removed)
         with contextlib.suppress(OSError):  # it may hold files of somebody else's
             root.rmdir()
 

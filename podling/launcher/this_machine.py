@@ -66,7 +66,7 @@ class ThisMachine:
             for process in (name, shim_of(name)):
                 self._stop(process)
             cluster_file.save(_without(cluster, name), self._layout.cluster_file)
-            if all(map(node_mounts.release, self._layout.pod_directories(name))):
+            if all(map(node_mounts.release_node, self._layout.kubelet_directories(name))):
                 remove_tree(self._layout.data(name))
 
     def _stop(self, process: str) -> None:

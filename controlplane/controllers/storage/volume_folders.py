@@ -1,10 +1,10 @@
 """The folders of Podling's own volumes; the one place of the control plane that touches them."""
 
 import asyncio
-import shutil
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
 
@@ -27,4 +27,5 @@ class VolumeFolders:
         folder = self._root / own_volumes.folder(csi)
         if folder.exists():
             loop = asyncio.get_running_loop()
-            await loop.run_in_executor(self._thread, shutil.rmtree, folder)
+            if not await loop.run_in_executor(self._thread, remove_tree, folder):
+                raise OSError(f"cannot remove {folder}: it holds a mount or another user's files")

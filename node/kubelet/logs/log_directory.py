@@ -4,7 +4,8 @@
     /var/log/containers/POD_NAMESPACE_CONTAINER-ID.log       a link to each of these
 
 Several nodes may share a machine, so each keeps both folders below one of its own: that is where a
-hostPath to one of the paths above leads.
+hostPath to one of the paths above leads. Pods get both read-only, since the kubelet and the runtime
+would follow a link planted there. What pods write to /var/log itself goes to a third folder.
 """
 
 import os
@@ -22,6 +23,7 @@ NAME_MAX: Final = 255
 HOST: Final = "/var/log"
 PODS: Final = "pods"
 CONTAINERS: Final = "containers"
+OTHER: Final = "other"
 
 
 def find(path: str, directory: Path) -> Path | None:

@@ -96,7 +96,7 @@ class ContainerStart:
     async def _complete(self, mounts: list[cri.Mount]) -> None:
         """Add to the mounts of volumes what depends on the runtime."""
         volumes = {volume["name"]: volume for volume in self._pod["spec"].get("volumes") or ()}
-        for entry, mount in zip(self._spec.get("volumeMounts") or (), mounts, strict=True):
+        for entry, mount in zip(self._spec.get("volumeMounts") or (), mounts, strict=False):
             if source := volumes[entry["name"]].get("image"):
                 wanted = {"image": source["reference"], "imagePullPolicy": source.get("pullPolicy")}
                 mount.image.image = (await self._pull(wanted)).id

@@ -1,10 +1,12 @@
 """Mounts that the kubelet makes on its node, and the removal of directories that may hold some."""
 
+import contextlib
 import ctypes
 import logging
 import os
 import re
 import tempfile
+import threading
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
@@ -16,7 +18,11 @@ MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
 SHARED_MEMORY = "/dev/shm"
 MEMORY = "memory"
 """In a pod's directory: a link to its directory in SHARED_MEMORY, if it has one."""
+SECRETS = "secrets"
+"""In the kubelet's directory: a tmpfs with a directory for each pod. Upstream mounts one for each
+volume, but every mount of the node is copied at the start of each container."""
 
+_mounting = threading.Lock()
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -47,6 +53,19 @@ def is_in_memory(path: Path, pod_directory: Path) -> bool:
     )
 
 
+def secrets_directory(pod_directory: Path) -> Path | None:
+    """Where the pod's secrets stay off the disk; None if this user may not mount."""
+    directory = _secrets_of(pod_directory)
+    with _mounting:
+        if not os.path.ismount(directory.parent):
+            directory.parent.mkdir(exist_ok=True)
+            try:
+                _mount("tmpfs", directory.parent, MS_NOSUID | MS_NODEV, "mode=750")
+            except PermissionError:
+                return None
+    return directory
+
+
 def bind(descriptor: int, target: Path) -> None:
     """Mount the very file or directory that is open at `target`. Raises OSError."""
     _mount(f"/proc/self/fd/{descriptor}", target, MS_BIND)
@@ -64,8 +83,27 @@ def release(pod_directory: Path) -> bool:
     shared = pod_directory / MEMORY
     if _is_own(shared):
         remove_tree(shared.readlink())
+    remove_tree(_secrets_of(pod_directory))
+    return _unmount_below(pod_directory)
+
+
+def release_node(root: Path) -> bool:
+    """The same for all pods of the stopped kubelet whose directory is `root`."""
+    if not all(map(release, root.glob("pods/*"))):
+        return False
+    if os.path.ismount(root / SECRETS):
+        with contextlib.suppress(OSError):
+            unmount(root / SECRETS)
+    return not os.path.ismount(root / SECRETS)
+
+
+def _secrets_of(pod_directory: Path) -> Path:
+    return pod_directory.parent.parent / SECRETS / pod_directory.name
+
+
+def _unmount_below(directory: Path) -> bool:
     try:
-        while found := _mounts_below(pod_directory.resolve()):
+        while found := _mounts_below(directory.resolve()):
             unmount(min(found))
     except OSError as error:
         log.error("cannot unmount a volume: %s", error)

@@ -9,6 +9,7 @@ import os
 import stat
 from pathlib import Path
 
+from podling.aiokit import file_trees
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.volumes.sub_paths import path_of
 
@@ -27,14 +28,15 @@ def apply(directory: Path, pod: Object, permissions: int = READ_WRITE) -> None:
     matches = root.st_gid == group and root.st_mode & wanted == wanted
     if matches and context.get("fsGroupChangePolicy") == "OnRootMismatch":
         return
-    # The root comes last: it says that all is done.
-    for _, _, files, parent in os.fwalk(directory, topdown=False):
-        for name in (*files, "."):
+    with contextlib.suppress(PermissionError):
+        for entry in file_trees.walk(directory):
             with contextlib.suppress(OSError):
-                _change(name, parent, group, permissions)
+                _change(entry.name, entry.parent, group, permissions)
+    with contextlib.suppress(OSError):  # The root comes last: it says that all is done.
+        _change(str(directory), None, group, permissions)
 
 
-def _change(name: str, parent: int, group: int, permissions: int) -> None:
+def _change(name: str, parent: int | None, group: int, permissions: int) -> None:
     """Never through a link: another pod may be writing to the volume."""
     descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)
     try:

@@ -2,7 +2,8 @@
 
 A volume is a folder of the pod's, or a link to what lies elsewhere on the node:
 
-    emptyDir, configMap, secret, downwardAPI, projected      a folder
+    emptyDir, configMap                                      a folder
+    secret, downwardAPI, projected                           a link into a tmpfs, or a folder
     emptyDir of medium Memory                                a tmpfs, or a link into /dev/shm
     image                                                    nothing: the runtime mounts it
     hostPath                                                 a link to the path, or to pods' logs
@@ -33,6 +34,8 @@ class NodeDirectories:
     """Of the node's pods; see `log_directory`."""
     hidden: Path | None = None
     """Not for pods, so no hostPath may lie in it: it has the keys of the cluster."""
+    secrets_in_memory: bool = False
+    """See `KubeletConfig`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +65,17 @@ def _files(path: Path, given: SetUp) -> None:
     atomic_writer.write_files(
         path, files, partial(ownership.apply, pod=given.pod, permissions=ownership.READ)
     )
+
+
+def _secret_files(path: Path, given: SetUp) -> None:
+    on_disk = path.is_dir() and not path.is_symlink()  # Containers may have it mounted.
+    if given.directories.secrets_in_memory and not on_disk:
+        if memory := node_mounts.secrets_directory(path.parent.parent):
+            (memory / path.name).mkdir(parents=True, exist_ok=True)
+            _link(path, memory.absolute() / path.name)
+        else:
+            path.unlink(missing_ok=True)
+    _files(path, given)
 
 
 def _empty(path: Path, given: SetUp) -> None:
@@ -148,14 +162,14 @@ PERSISTENT: Mapping[str, Callable[[Object, NodeDirectories], Path]] = {
 
 TYPES: Mapping[str, Callable[[Path, SetUp], None]] = {
     "configMap": _files,
-    "downwardAPI": _files,
+    "downwardAPI": _secret_files,
     "emptyDir": _empty,
     "ephemeral": _claimed,
     "hostPath": _host_path,
     "image": lambda path, given: None,
     "persistentVolumeClaim": _claimed,
-    "projected": _files,
-    "secret": _files,
+    "projected": _secret_files,
+    "secret": _secret_files,
 }
 """Type of a pod's volume -> what makes one."""
 

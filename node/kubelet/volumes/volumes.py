@@ -3,6 +3,7 @@
 ROOT/pods/UID/volumes/NAME      one volume of one pod; `volume_types` says what it is
 ROOT/pods/UID/etc-hosts         its /etc/hosts
 ROOT/pods/UID/volume-subpaths   mount points, in use while a container starts (`sub_paths`)
+ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
 """
 
 import contextlib
@@ -17,6 +18,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import expansion, pod_dns
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources, VolumeError
+from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.volumes import node_mounts, sub_paths, volume_files, volume_types
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
@@ -55,14 +57,17 @@ class Volumes:
     ) -> Iterator[list[cri.Mount]]:
         """The mounts of container `spec`, which must be started before the block ends.
 
+        One for each of its volumeMounts, in their order, then those that complete /var/log.
         Its volumes have been set up. Not `pin`: the container has no mount namespace, and goes on
         using the paths. Raises MissingReferenceError.
         """
         places = self._root / meta.uid(pod) / "volume-subpaths" / spec["name"]
         with contextlib.ExitStack() as stack:
-            found = []
+            found, logs = [], []
             for index, entry in enumerate(spec.get("volumeMounts") or []):
                 mount, below = self._mount(pod, entry), _sub_path(entry, environment)
+                if pin:
+                    logs += _protect_logs(mount, below, self._directories.logs)
                 if mount.HasField("image"):
                     mount.image_sub_path = below
                 elif below:
@@ -80,7 +85,8 @@ class Volumes:
             for entry, mount in zip(spec.get("volumeMounts") or [], found, strict=True):
                 if volume_files.has_files(_volume(pod, entry["name"])):
                     _make_mount_points(mount, found)
-            yield found
+            taken = {Path(mount.container_path) for mount in found}
+            yield found + [mount for mount in logs if Path(mount.container_path) not in taken]
 
     def devices(self, pod: Object, spec: Object) -> list[cri.Device]:
         """The container's raw block volumes. Raises MissingReferenceError."""
@@ -164,6 +170,34 @@ def _volume(pod: Object, name: str) -> Object:
         if volume["name"] == name:
             return volume
     raise MissingReferenceError(f'cannot find volume "{name}" to mount into container')
+
+
+def _protect_logs(mount: cri.Mount, sub_path: str, logs: Path) -> list[cri.Mount]:
+    """Change a mount of the node's logs as `log_directory` describes; returns those to add.
+
+    The machine's own /var/log is mounted as it is, as upstream.
+    """
+    source, kept = Path(mount.host_path, sub_path), (log_directory.PODS, log_directory.CONTAINERS)
+    if not source.is_relative_to(logs) or logs == Path(log_directory.HOST):
+        return []
+    if any(source.is_relative_to(logs / name) for name in kept):
+        mount.readonly = True
+        return []
+    if Path(mount.host_path) != logs:
+        return []
+    mount.host_path = str(logs / log_directory.OTHER)
+    for name in kept:
+        with contextlib.suppress(FileExistsError):
+            Path(mount.host_path, name).mkdir(parents=True)
+    return [
+        cri.Mount(
+            container_path=os.path.join(mount.container_path, name),
+            host_path=str(logs / name),
+            readonly=True,
+        )
+        for name in kept
+        if source == logs
+    ]
 
 
 def _make_mount_points(outer: cri.Mount, mounts: list[cri.Mount]) -> None:

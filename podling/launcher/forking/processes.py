@@ -133,7 +133,7 @@ def serve(root: Path, descriptors: Descriptors) -> int:
         api_servers=cluster_file.load(layout.cluster_file).api_processes,
         tether=descriptors.tether,
     )
-    if server.serve() and all(map(node_mounts.release, layout.pod_directories())):
+    if server.serve() and all(map(node_mounts.release_node, layout.kubelet_directories())):
         remove_tree(layout.root)
     listener.close()  # first: without the lock held the address counts as free
     os.close(descriptors.lock)

@@ -96,6 +96,7 @@ def _config(flags: Flags, server: str) -> KubeletConfig:
         runtime_socket=_socket(flags["container_runtime_endpoint"]),
         cgroup_parent="kubepods.slice" if flags["cgroup_driver"] == "systemd" else "",
         root_directory=root,
+        secrets_in_memory=True,
         log_directory=flags["log_dir"],
         volume_directory=root / "volumes",
         static_pod_path=flags["pod_manifest_path"],

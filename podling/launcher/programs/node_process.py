@@ -124,6 +124,7 @@ def _kubelet_config(
         static_pod_path=layout.data(node.name) / "manifests",
         volume_directory=layout.volumes,
         hidden_directory=layout.root,
+        secrets_in_memory=True,
         log_directory=layout.data(node.name) / "log",
         server_certificate=layout.certificate(node.name),
         server_key=layout.key(node.name),

@@ -7,8 +7,10 @@ from typing import Any
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects.meta import Object
 from podling.launcher.certificates import Authority
+from podling.node import disk_usage
 from podling.node.kubelet.containers import references
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import (
@@ -18,10 +20,11 @@ from podling.node.kubelet.containers.references import (
 )
 from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.logs.log_directory import LogDirectory
-from podling.node.kubelet.volumes import atomic_writer
+from podling.node.kubelet.volumes import atomic_writer, node_mounts
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes
+from tests.aiokit.test_file_trees import make_deep_tree
 from tests.node.kubelet.builders import UID, container_spec, pod
 
 FACTS = PodFacts((), ("127.9.64.1",), {})
@@ -312,13 +315,35 @@ def test_a_path_to_logs_leads_to_those_of_the_node(
     assert log_directory.find(path, tmp_path / "log") == expected
 
 
+def log_mounts(root: Path, path: str, **mount: Any) -> dict[str, tuple[Path, bool]]:
+    """By the container's path: the node's, and whether it is read-only."""
+    of = with_volume(mount, hostPath={"path": path})
+    volumes(root).set_up(of, SOURCES, FACTS)
+    with volumes(root).mounts(of, of["spec"]["containers"][0], {}) as mounts:
+        return {each.container_path: (Path(each.host_path), each.readonly) for each in mounts}
+
+
+def test_a_pod_cannot_plant_links_among_the_logs_of_its_node(tmp_path: Path) -> None:
+    logs = tmp_path / "log"
+    LogDirectory(logs).make(pod())
+    assert log_mounts(tmp_path, "/var/log") == {
+        "/v": (logs / "other", False),
+        "/v/pods": (logs / "pods", True),
+        "/v/containers": (logs / "containers", True),
+    }
+    assert log_mounts(tmp_path, "/var/log/pods") == {"/v": (logs / "pods", True)}
+    assert log_mounts(tmp_path, "/var/log", subPath="./pods")["/v"][1]
+    assert not log_mounts(tmp_path, "/var/log", subPath="mine")["/v"][1]
+    assert (logs / "other/mine").is_dir()
+
+
 def test_a_pod_can_mount_the_logs_of_its_node(tmp_path: Path) -> None:
     logs = LogDirectory(tmp_path / "log")
     teller = with_volume()
     logs.make(teller, "main")
     (logs.of(teller) / "main" / "0.log").write_text("hello")
     logs.link(teller, "main", "c1", "main/0.log")
-    mounted = set_up(tmp_path, with_volume(hostPath={"path": "/var/log", "type": "Directory"}))
+    mounted = log_mounts(tmp_path, "/var/log")["/v/containers"][0].parent
     (link,) = (mounted / "containers").iterdir()
     assert link.name == "web_default_main-c1.log"
     assert link.read_text() == "hello"
@@ -370,3 +395,32 @@ def test_fs_group_owns_the_files(tmp_path: Path, volume: Object, name: str, mode
     found = (set_up(tmp_path, of, sources) / name).stat()
     assert (found.st_gid, found.st_mode & 0o7777) == (group, mode)
     assert outside.stat().st_mode & 0o777 == 0o600
+
+
+def test_a_volume_of_any_depth_gets_its_fs_group_and_is_measured(tmp_path: Path) -> None:
+    disk, of = tmp_path / "disk", with_volume(persistentVolumeClaim={})
+    depth = make_deep_tree(disk)
+    of["spec"]["securityContext"] = {"fsGroup": os.getgid()}
+    try:
+        set_up(tmp_path, of, claimed("local", {"path": str(disk)}))
+        assert (disk / "deep").stat().st_mode & 0o2070 == 0o2070
+        assert disk_usage.walk(disk).inodes == depth
+    finally:
+        remove_tree(disk)
+
+
+def test_a_secret_is_kept_in_memory(tmp_path: Path) -> None:
+    made = Volumes(tmp_path, NodeDirectories(tmp_path, tmp_path / "log", secrets_in_memory=True))
+    of = with_volume(secret={"secretName": "login"})
+    try:
+        made.set_up(of, SOURCES, FACTS)
+        if not (tmp_path / node_mounts.SECRETS).is_mount():
+            pytest.skip("this user may not mount")
+        assert node_mounts.release_node(tmp_path)  # As a restart of the machine does.
+        assert not list(tmp_path.rglob("password"))
+        made.set_up(of, SOURCES, FACTS)
+        assert (made.directory(UID, "v") / "password").read_text() == "hunter2"
+        made.tear_down(UID, only_volumes=True)
+        assert not list(tmp_path.rglob("password"))
+    finally:
+        node_mounts.release_node(tmp_path)

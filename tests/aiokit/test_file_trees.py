@@ -1,0 +1,57 @@
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from podling.aiokit import file_trees
+
+
+def make_deep_tree(top: Path) -> int:
+    """Deeper than Python's stack and PATH_MAX; returns the number of directories."""
+    depth = sys.getrecursionlimit() + 100
+    subprocess.run(["mkdir", "-p", f"{top}{'/deep' * depth}"], check=True)
+    return depth
+
+
+def test_a_tree_of_any_depth_is_removed_and_no_link_followed(tmp_path: Path) -> None:
+    make_deep_tree(tmp_path / "tree")
+    (tmp_path / "kept/a").mkdir(parents=True)
+    (tmp_path / "tree/link").symlink_to(tmp_path / "kept")
+    assert not file_trees.remove_tree(tmp_path / "tree/link")
+    assert file_trees.remove_tree(tmp_path / "tree")
+    assert [path.name for path in tmp_path.rglob("*")] == ["kept", "a"]
+
+
+def test_a_bind_mount_of_the_same_disk_is_not_entered(tmp_path: Path) -> None:
+    alone = ["unshare", "--map-root-user", "--mount"]
+    if subprocess.run([*alone, "true"], check=False).returncode:
+        pytest.skip("needs a mount namespace")
+    for name in ("mine/thesis", "tree/mount", "tree/other"):
+        (tmp_path / name).mkdir(parents=True)
+    program = f"from {file_trees.__name__} import *; remove_tree(Path('tree'))"
+    script = f'mount --bind mine tree/mount && {sys.executable} -c "{program}"'
+    subprocess.run([*alone, "sh", "-c", script], cwd=tmp_path, check=True)
+    assert (os.listdir(tmp_path / "mine"), os.listdir(tmp_path / "tree")) == (["thesis"], ["mount"])
+
+
+def test_an_ordinary_user_removes_directories_without_permissions() -> None:
+    program = f"""from {file_trees.__name__} import *
+import os
+os.getuid() or os.setuid(4321)
+os.makedirs("a/b/c/d"), os.chmod("a/b/c", 0), os.chmod("a/b", 0o400), os.chmod("a", 0o500)
+assert remove_tree(Path("a"))"""
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o777)
+        subprocess.run([sys.executable, "-c", program], cwd=folder, check=True)
+
+
+def test_a_directory_that_is_moved_does_not_lead_out_of_the_tree(tmp_path: Path) -> None:
+    (tmp_path / "tree/a/b").mkdir(parents=True)
+    entries = file_trees.walk(tmp_path / "tree")
+    assert next(entries).name == "b"
+    (tmp_path / "tree/a").rename(tmp_path / "a")
+    with pytest.raises(OSError, match="was moved"):
+        next(entries)
