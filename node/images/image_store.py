@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, BinaryIO, Final
 
 from podling.aiokit.file_trees import remove_tree
+from podling.node import disk_usage
 from podling.node.images import descriptors, layers, references
 from podling.node.images.descriptors import Descriptor, ImageConfig, InvalidImage
 from podling.node.images.references import Reference
@@ -182,8 +183,7 @@ class ImageStore:
 
     def usage(self) -> tuple[int, int]:
         """Bytes and inodes of all that is here."""
-        found = [os.lstat(path) for path in self.folder.rglob("*")]
-        return sum(status.st_blocks * 512 for status in found), len(found)
+        return disk_usage.walk(self.folder)
 
     # Layers.
 

@@ -10,48 +10,118 @@ import errno
 import gzip
 import hashlib
 import os
+import shutil
 import stat
+import sys
 import tarfile
+import zlib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import BinaryIO, Final, cast
 
+from podling.aiokit.file_trees import remove_tree
 from podling.node.images.descriptors import InvalidImage
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
 LINK_LIMIT: Final = 40
 """Links followed on the way to one file, as the kernel does."""
+SIZE_LIMIT: Final = 4 << 30
+RATIO_LIMIT: Final = 100
+"""A layer may unpack to SIZE_LIMIT bytes, or to this many times its archive if that is more."""
+ENTRY_SIZE: Final = 4096
+"""Bytes that an entry counts for besides its content."""
+HEADER_LIMIT: Final = 4 << 20
+"""Bytes between the contents of two entries, which `tarfile` holds in memory."""
+FREE_BYTES, FREE_INODES = 256 << 20, 4000
+"""What images leave of their disk: more than the default thresholds of eviction."""
 
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
+_DAMAGED = tarfile.TarError, EOFError, RecursionError, gzip.BadGzipFile, zlib.error, zstd.ZstdError
+_OPAQUE_ATTRIBUTES = "trusted.overlay.opaque", "user.overlay.opaque"
 
 
 def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str) -> None:
     """Fill the empty `folder` with a layer that lies over the folders `below`, the highest first.
 
-    `archive` is a tar file, compressed by gzip or not. Raises InvalidImage, also if its content has
-    another digest than `diff_id`, and OSError.
+    `archive` is a tar file, plain or compressed by gzip or zstd. Raises InvalidImage, also if its
+    content is too large or has another digest than `diff_id`, and OSError.
     """
+    size, limit = 0, max(SIZE_LIMIT, RATIO_LIMIT * archive.seek(0, os.SEEK_END))
     stream = _Hashing(_uncompressed(archive))
     layer = _Layer(folder, below)
     try:
         with tarfile.open(fileobj=cast(BinaryIO, stream), mode="r|") as entries:
             for entry in entries:
+                if (size := size + ENTRY_SIZE + abs(entry.size)) > limit:
+                    raise InvalidImage(f"the layer {diff_id} unpacks to over {limit >> 20} MiB")
+                check_room(folder, entry.size)
+                stream.allowed = entry.size + HEADER_LIMIT
                 layer.add(entry, entries)
+                stream.allowed = HEADER_LIMIT
+                entry.pax_headers = {}  # `tarfile` keeps every entry.
         layer.finish()
         while stream.read(1024 * 1024):
             pass  # what follows the last entry counts for the digest
-    except (tarfile.TarError, EOFError, gzip.BadGzipFile) as error:
+    except _DAMAGED as error:
         raise InvalidImage(f"the layer {diff_id} is damaged: {error}") from None
     if stream.digest() != diff_id:
         raise InvalidImage(f"the layer {diff_id} has the digest {stream.digest()}")
 
 
+def check_room(folder: Path, size: int) -> None:
+    """Raises OSError if a file of `size` bytes would leave too little of the disk."""
+    disk = os.statvfs(folder)
+    few_inodes = disk.f_files and disk.f_favail < FREE_INODES
+    if few_inodes or disk.f_bavail * disk.f_frsize - size < FREE_BYTES:
+        reserve = f"{FREE_BYTES >> 20} MiB and {FREE_INODES} inodes are kept free"
+        raise OSError(errno.ENOSPC, f"no space left on device for the image ({reserve})")
+
+
+def flatten(layers: Sequence[Path], folder: Path) -> None:
+    """Copy what an overlay of `layers`, the highest first, would show into the empty `folder`.
+
+    Without owners, setuid bits, special files and what this user may not read. Raises OSError.
+    """
+    waiting = [(folder, list(layers))]
+    while waiting:
+        target, sources = waiting.pop()
+        for name, (top, *lower) in _stacked(sources).items():
+            mode = top.lstat().st_mode
+            if stat.S_ISDIR(mode):
+                (target / name).mkdir()
+                waiting.append((target / name, [top, *lower]))
+            elif stat.S_ISLNK(mode):
+                (target / name).symlink_to(top.readlink())
+            elif stat.S_ISREG(mode) and os.access(top, os.R_OK):
+                shutil.copyfile(top, target / name).chmod(mode & 0o755 | stat.S_IRUSR)
+
+
+def _stacked(directories: Sequence[Path]) -> dict[str, list[Path]]:
+    """The entries of one directory in all layers that contribute to it, by name."""
+    found: dict[str, list[Path]] = {}
+    for directory in directories:
+        readable = directory.is_dir() and os.access(directory, os.R_OK | os.X_OK)
+        if directory.is_symlink() or not readable:
+            break
+        for path in directory.iterdir():
+            found.setdefault(path.name, []).append(path)
+        if any(name in _OPAQUE_ATTRIBUTES for name in os.listxattr(directory)):
+            break
+    return found
+
+
 def _uncompressed(archive: BinaryIO) -> BinaryIO:
+    archive.seek(0)
     start = archive.read(4)
     archive.seek(0)
     if start == _ZSTD:
-        raise InvalidImage("layers compressed by zstd are not supported")
+        return cast(BinaryIO, zstd.open(archive))
     return cast(BinaryIO, gzip.open(archive)) if start.startswith(_GZIP) else archive
 
 
@@ -61,9 +131,14 @@ class _Hashing:
     def __init__(self, source: BinaryIO) -> None:
         self._source = source
         self._digest = hashlib.sha256()
+        self.allowed = HEADER_LIMIT
+        """Bytes that may still be read."""
 
     def read(self, size: int) -> bytes:
         data = self._source.read(size)
+        self.allowed -= len(data)
+        if self.allowed < 0:
+            raise tarfile.ReadError("a header or its padding is too long")
         self._digest.update(data)
         return data
 
@@ -107,10 +182,10 @@ class _Layer:
     def _remove(self, path: str) -> None:
         """Whatever an earlier entry of the same archive put there."""
         if os.path.isdir(path) and not os.path.islink(path):
-            for name in os.listdir(path):
-                self._remove(os.path.join(path, name))
-            os.rmdir(path)
-            self._folders.pop(path, None)  # `finish` would follow a link that takes its place.
+            remove_tree(Path(path))
+            # `finish` would follow a link that takes its place.
+            for gone in [each for each in self._folders if f"{each}/".startswith(f"{path}/")]:
+                del self._folders[gone]
         elif os.path.lexists(path):
             os.unlink(path)
 
@@ -223,7 +298,7 @@ class _Layer:
 def _set_opaque(path: str) -> None:
     """By the name that root's mounts read and the one that those of a user namespace read."""
     failures = []
-    for name in ("trusted.overlay.opaque", "user.overlay.opaque"):
+    for name in _OPAQUE_ATTRIBUTES:
         try:
             os.setxattr(path, name, b"y")
         except OSError as error:

@@ -8,7 +8,7 @@ from typing import Final
 
 import aiohttp
 
-from podling.node.images import descriptors
+from podling.node.images import descriptors, layers
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
@@ -75,5 +75,6 @@ class Puller:
     async def _download(self, registry: Registry, blob: Descriptor) -> None:
         async with self._slots:
             if not self._store.has_blob(blob.digest):
+                layers.check_room(self._store.folder, blob.size)
                 with self._store.new_blob(blob.digest) as file:
                     await registry.download(blob, file)

@@ -14,11 +14,12 @@ from pathlib import Path
 
 import click
 
+from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
 from podling.launcher.errors import LauncherError
 from podling.launcher.images import ImageTable
 from podling.launcher.layout import Layout
-from podling.node.images import archives, logins, references
+from podling.node.images import archives, layers, logins, references
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
@@ -26,8 +27,8 @@ from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference, Reference
 from podling.node.images.registry import RegistryError
 
-SCANNERS = {"trivy": ("image", "--input"), "grype": ()}
-"""Scanners that read an archive of `docker save`, with their arguments before its path."""
+SCANNERS = {"trivy": ("rootfs", "{}"), "grype": ("dir:{}",)}
+"""With the arguments that make each scan the root file system at `{}`."""
 
 
 @click.group()
@@ -78,20 +79,27 @@ def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
             archives.save(store, found, file)
 
 
-@image.command()
+@image.command(context_settings={"ignore_unknown_options": True})
 @directory
 @click.argument("name")
+@click.argument("options", nargs=-1, type=click.UNPROCESSED)
 @click.pass_obj
-def scan(layout: Layout, name: str) -> None:
-    """Hand image NAME to a vulnerability scanner of this machine: Trivy or Grype."""
+def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
+    """Hand image NAME, unpacked, to a vulnerability scanner of this machine: Trivy or Grype.
+
+    OPTIONS and the exit code are the scanner's: scan web:1 --severity HIGH --exit-code 1
+    """
     scanner = next(filter(shutil.which, SCANNERS), None)
     if scanner is None:
         raise click.ClickException(f"no scanner is installed: install {' or '.join(SCANNERS)}")
     store = ImageStore(layout.image_store)
-    with _reported(), tempfile.NamedTemporaryFile(suffix=".tar") as file:
-        archives.save(store, [_find(store, name)], file)
-        file.flush()
-        done = subprocess.run([scanner, *SCANNERS[scanner], file.name], check=False)
+    with _reported(), contextlib.ExitStack() as stack:
+        found = _find(store, name)
+        root = Path(tempfile.mkdtemp(prefix="podling-scan-"))
+        stack.callback(remove_tree, root)
+        layers.flatten(found.layers, root)
+        arguments = [word.format(root) for word in SCANNERS[scanner]]
+        done = subprocess.run([scanner, *arguments, *options], check=False)
     raise SystemExit(done.returncode)
 
 

@@ -54,9 +54,10 @@ def test_a_saved_image_is_loaded_into_another_cluster(podling: Shell, tmp_path: 
 def test_a_scanner_of_the_machine_gets_the_image(
     podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made_images.write_layout(tmp_path, {"shop:1": made_images.image([made_images.layer({})])})
+    layer = made_images.layer({"etc/os-release": b"ID=shop "})
+    made_images.write_layout(tmp_path, {"shop:1": made_images.image([layer])})
     podling("image", "load", str(tmp_path))
-    (tmp_path / "trivy").write_text('#!/bin/sh\ntar -xOf "$3" manifest.json; exit 1')
+    (tmp_path / "trivy").write_text('#!/bin/sh\ncat "$2/etc/os-release"; echo $3; exit 1')
     (tmp_path / "trivy").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    assert '"RepoTags": ["shop:1"]' in podling("image", "scan", "shop:1", fails=True)
+    assert "ID=shop --quiet" in podling("image", "scan", "shop:1", "--quiet", fails=True)

@@ -1,6 +1,7 @@
 import gzip
 import io
 import os
+import shutil
 import stat
 import tarfile
 from pathlib import Path
@@ -122,3 +123,46 @@ def test_a_directory_replaced_by_a_link_changes_no_mode_outside(tmp_path: Path) 
     unpack(tmp_path, {"a": None, "a/key": None, "again": link("a", str(outside))})
     modes = [stat.S_IMODE(path.stat().st_mode) for path in (outside, outside / "key")]
     assert modes == [0o700, 0o600]
+
+
+def test_a_layer_may_be_several_frames_of_zstd(tmp_path: Path) -> None:
+    """With a skippable one, as in podman's zstd:chunked. RFC 8878, with raw blocks."""
+    archive = layer({"a": b"1"})
+    frames = [
+        b"\x28\xb5\x2f\xfd\x00\x50" + (len(part) << 3 | 1).to_bytes(3, "little") + part
+        for part in (archive[:100], archive[100:])
+    ]
+    packed = b"".join([*frames, b"\x50\x2a\x4d\x18\x01\0\0\0x"])
+    layers.unpack(io.BytesIO(packed), tmp_path, [], descriptors.digest_of(archive))
+    assert (tmp_path / "a").read_bytes() == b"1"
+
+
+@pytest.mark.parametrize(
+    ("kind", "text"),
+    [(tarfile.REGTYPE, "unpacks to over 4096 MiB"), (tarfile.XHDTYPE, "header .* too long")],
+)
+def test_a_bomb_fills_neither_disk_nor_memory(tmp_path: Path, kind: bytes, text: str) -> None:
+    entry = tarfile.TarInfo("a")
+    entry.type, entry.size = kind, 5 << 30
+    with pytest.raises(InvalidImage, match=text):
+        layers.unpack(io.BytesIO(entry.tobuf() + bytes(5 << 20)), tmp_path, [], "sha256:0")
+    assert not list(tmp_path.iterdir())
+
+
+def test_what_would_fill_the_disk_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(OSError, match="no space left"):
+        layers.check_room(tmp_path, shutil.disk_usage(tmp_path).total)
+
+
+def test_flattened_layers_look_like_their_overlay(tmp_path: Path) -> None:
+    stack = unpack(
+        tmp_path,
+        {"gone": b"", "opaque/old": b"", "both/a": b"old", "both/b": b"", "e": link("e", "/etc")},
+        {".wh.gone": b"", "opaque/.wh..wh..opq": b"", "both/a": b"new", "e": None},
+    )
+    root = tmp_path / "root"
+    root.mkdir()
+    layers.flatten(stack[::-1], root)
+    found = sorted(str(path.relative_to(root)) for path in root.rglob("*"))
+    assert found == ["both", "both/a", "both/b", "e", "opaque"]
+    assert (root / "both/a").read_bytes() == b"new"
