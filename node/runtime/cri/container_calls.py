@@ -220,7 +220,9 @@ class ContainerCalls:
             except (ShimError, ShimGone) as error:
                 raise CommandError(str(error)) from None
 
-        wanted = Wanted(request.stdin, request.stdout, request.stderr, request.tty)
+        process = self._table.process(record.id)
+        pid = process.pid if process is not None and process.has_namespace else 0
+        wanted = Wanted(request.stdin, request.stdout, request.stderr, request.tty, pid)
         return cri.ExecResponse(url=self._streaming.command_url("exec", wanted, execute))
 
     async def Attach(self, request: cri.AttachRequest) -> cri.AttachResponse:

@@ -1,9 +1,11 @@
 """The runtime's ends of a process's standard streams: pipes, or a pseudo-terminal."""
 
 import asyncio
+import contextlib
 import errno
 import fcntl
 import os
+import stat
 import struct
 import termios
 from collections.abc import Callable
@@ -11,6 +13,8 @@ from dataclasses import dataclass
 
 PIECE = 32 << 10
 """Bytes of one read."""
+PTMX = os.makedev(5, 2)
+TIOCSPTLCK, TIOCGPTPEER = 0x40045431, 0x5441
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +25,8 @@ class Wanted:
     stdout: bool
     stderr: bool
     terminal: bool = False
+    container: int = 0
+    """The pid of the container in whose /dev/pts the terminal is to have its name."""
 
 
 class Descriptor:
@@ -110,7 +116,7 @@ class ProcessStreams:
         self._terminal = -1
         try:
             if wanted.terminal:
-                self._open_terminal()
+                self._open_terminal(wanted.container)
             else:
                 self._open_pipes(wanted)
         except BaseException:
@@ -153,8 +159,11 @@ class ProcessStreams:
                 one.close()
         self._opened, self._terminal = [], -1
 
-    def _open_terminal(self) -> None:
-        ours, theirs = os.openpty()
+    def _open_terminal(self, container: int) -> None:
+        try:
+            ours, theirs = _open_pty_in(container)
+        except OSError:
+            ours, theirs = os.openpty()
         self._opened += (theirs, os.dup(theirs), os.dup(theirs))
         self._terminal = ours
         self.stdout = Descriptor(ours)
@@ -177,3 +186,21 @@ class ProcessStreams:
         ours, theirs = os.pipe2(os.O_CLOEXEC)
         self._opened.append(theirs)
         return Descriptor(ours)
+
+
+def _open_pty_in(container: int) -> tuple[int, int]:
+    """As `os.openpty`. The container controls the path, so only the right device is opened."""
+    flags = os.O_RDWR | os.O_NOCTTY | os.O_CLOEXEC
+    with contextlib.ExitStack() as stack:
+        found = os.open(f"/proc/{container}/root/dev/pts/ptmx", os.O_PATH | os.O_NOFOLLOW)
+        stack.callback(os.close, found)
+        status = os.fstat(found)
+        if not stat.S_ISCHR(status.st_mode) or status.st_rdev != PTMX:
+            raise OSError(errno.ENOTTY, "not a terminal multiplexer")
+        master = os.open(f"/proc/self/fd/{found}", flags)
+        try:
+            fcntl.ioctl(master, TIOCSPTLCK, bytes(4))
+            return master, fcntl.ioctl(master, TIOCGPTPEER, flags)
+        except OSError:
+            os.close(master)
+            raise

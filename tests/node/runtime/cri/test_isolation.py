@@ -16,6 +16,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.shim import process_table
 from tests.node.runtime.launched import ShimProcess, marked
 from tests.node.runtime.served import Node
+from tests.node.runtime.streaming.sessions import connected
 from tests.waiting import until
 
 NUMBERS = count()
@@ -209,6 +210,14 @@ pthread_sigmask(SIG_UNBLOCK, [15]); pause()"""
     await execute(node, container, "until test -e a; do :; done")
     await node.cri.StopContainer(cri.StopContainerRequest(container_id=container, timeout=20))
     assert (await node.status(container)).exit_code == 128 + signal.SIGTERM
+
+
+async def test_the_terminal_of_a_command_is_the_containers(node: Node) -> None:
+    container = await start(node, await pod(node), "sleep 60")
+    request = cri.ExecRequest(container_id=container, cmd=["tty"], stdout=True, tty=True)
+    async with connected((await node.cri.Exec(request)).url) as session:
+        await session.status()
+        assert session.heard[1].split() == [b"/dev/pts/0"]
 
 
 async def test_shared_memory_is_the_pods_and_outlives_containers(node: Node) -> None:
