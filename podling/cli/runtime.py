@@ -10,6 +10,7 @@ from podling.cli.options import directory
 from podling.launcher.layout import Layout
 from podling.launcher.runtime import runtime_process
 from podling.launcher.runtime.runtime_process import RuntimeOptions
+from podling.node.runtime.shim import read_only_python
 
 
 def pod_cidr(text: str) -> IPv4Network:
@@ -51,6 +52,7 @@ def runtime(
     SIGTERM or Ctrl-C stops its containers, too. They outlive a crash, and the next start adopts
     them. Images are those of `podling image`.
     """
+    read_only_python.execute(sys.orig_argv[1:])
     state = layout.root / "runtime"
     socket = Path(listen.removeprefix("unix://")).absolute() if listen else state / "cri.sock"
     sys.exit(runtime_process.run(RuntimeOptions(layout, state, socket, pod_cidr, registry_mirror)))

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from podling.launcher.cluster_file import shim_of
 from podling.launcher.layout import Layout
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.waiting import eventually
@@ -69,6 +70,16 @@ def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
             "wait", "--for=jsonpath={.status.phase}=Succeeded", f"pod/{name}", "--timeout=80s"
         )
         assert podling_namespace.kubectl("logs", name) == "2\na\n"
+
+
+def test_no_container_can_change_the_executable_of_its_shim(
+    podling_namespace: ClusterNamespace,
+) -> None:
+    if "podling.io/isolation=process" in podling_namespace.kubectl("get", "no", "--show-labels"):
+        pytest.skip("needs mount namespaces")
+    executable = Path(f"/proc/{podling_namespace.cluster.launcher.pid(shim_of('node-1'))}/exe")
+    assert executable.exists()
+    assert not os.access(executable, os.W_OK)
 
 
 def test_a_node_keeps_a_handful_of_connections_whatever_its_pods_mount(

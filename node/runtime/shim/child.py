@@ -176,8 +176,8 @@ def _candidates(spec: ProcessSpec) -> list[str]:
 def _is_shim(path: str) -> bool:
     """Whether it, or its interpreter, leads out of the container by /proc/self/exe.
 
-    The container could then change that file of the node (CVE-2019-5736). This does not stop a
-    running container that swaps the command between this check and the exec.
+    A running container can swap the command between this check and the exec; what protects the
+    node's file then is `read_only_python` (CVE-2019-5736).
     """
     with contextlib.suppress(OSError):
         for _ in range(INTERPRETERS_MAX + 1):

@@ -154,6 +154,21 @@ def unshare(flags: int) -> None:
     _check(_libc.unshare(flags), "unshare")
 
 
+def unshare_user(user: int, group: int) -> None:
+    """Enter a new user namespace in which this process's own user and group have these ids."""
+    outside = os.getuid(), os.getgid()
+    unshare(CLONE_NEWUSER)
+    map_one_user("self", (user, group), outside)
+
+
+def map_one_user(process: str, inside: tuple[int, int], outside: tuple[int, int]) -> None:
+    """Give the new user namespace of /proc/`process` one user and one group."""
+    users, groups = (b"%d %d 1" % pair for pair in zip(inside, outside, strict=True))
+    for name, content in (("setgroups", b"deny"), ("uid_map", users), ("gid_map", groups)):
+        with open(f"/proc/{process}/{name}", "wb") as file:
+            file.write(content)
+
+
 def set_namespace(fd: int, kind: int) -> None:
     """Enter the namespace that `fd` (an open file of /proc/PID/ns) refers to."""
     _check(_libc.setns(fd, kind), "setns")

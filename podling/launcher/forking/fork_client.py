@@ -14,6 +14,8 @@ from podling.launcher.layout import Layout
 
 NAME = "forkserver"
 MODULE = "podling.launcher.forking.processes"
+PYTHON = (sys.executable, "-I", "-m", "podling.node.runtime.shim.read_only_python")
+"""It forks shims, whose executable containers must not be able to change."""
 TIMEOUT = 60.0
 """Seconds; it answers within milliseconds, unless the machine is busy."""
 PING_TIMEOUT = 5.0
@@ -105,7 +107,7 @@ def start_fork_server(
         with layout.log(NAME).open("ab") as output:
             process = subprocess.Popen(
                 # Isolated from the user's PYTHON* variables, so that byte-code is used and kept.
-                [sys.executable, "-I", "-m", MODULE, layout.root, *map(str, descriptors)],
+                [*PYTHON, "-I", "-m", MODULE, layout.root, *map(str, descriptors)],
                 pass_fds=list(descriptors),
                 start_new_session=True,
                 stdin=subprocess.DEVNULL,

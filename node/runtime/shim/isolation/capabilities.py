@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Literal, NoReturn
 
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.isolation import user_namespaces
 
 #: How namespaces can be created: as root, inside a user namespace, or not at all.
 Way = Literal["root", "user", "none"]
@@ -61,7 +60,7 @@ def _trial(way: Way, answer: int) -> NoReturn:
     """The calls of a container's start that kernels and security policies are known to refuse."""
     try:
         if way == "user":
-            user_namespaces.enter_as(os.getuid(), os.getgid())
+            linux.unshare_user(os.getuid(), os.getgid())
         linux.unshare(linux.CLONE_NEWNS | linux.CLONE_NEWPID)
         if os.fork():
             os.wait()

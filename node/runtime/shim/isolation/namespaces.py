@@ -52,7 +52,7 @@ class Namespaces:
         if self.sandbox.spec.mapped_ids:
             user_namespaces.enter_as_root(self.sandbox.namespaces["user"])
         elif ids and not self.container:
-            user_namespaces.enter_as(*ids)
+            linux.unshare_user(*ids)
 
     def _pid_namespace(self) -> tuple[str, ...]:
         if self.spec.pids == "pod":

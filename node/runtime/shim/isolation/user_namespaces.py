@@ -10,7 +10,7 @@ from podling.node.runtime.shim.protocol import SandboxSpec
 def map_node_ids(pid: int) -> None:
     """Give the new user namespace of `pid` all ids that this process may use, unchanged."""
     if os.getuid() != 0:
-        _map_one(str(pid), (os.getuid(), os.getgid()), (os.getuid(), os.getgid()))
+        linux.map_one_user(str(pid), (os.getuid(), os.getgid()), (os.getuid(), os.getgid()))
         return
     for name in ("uid_map", "gid_map"):
         ranges = map(str.split, Path("/proc/self", name).read_text().splitlines())
@@ -30,16 +30,3 @@ def enter_as_root(namespace: int) -> None:
     os.setgroups([])
     os.setresgid(0, 0, 0)
     os.setresuid(0, 0, 0)
-
-
-def enter_as(user: int, group: int) -> None:
-    """Enter a new user namespace in which this process's own user and group have these ids."""
-    outside = os.getuid(), os.getgid()
-    linux.unshare(linux.CLONE_NEWUSER)
-    _map_one("self", (user, group), outside)
-
-
-def _map_one(process: str, inside: tuple[int, int], outside: tuple[int, int]) -> None:
-    Path("/proc", process, "setgroups").write_bytes(b"deny")
-    for name, inner, outer in zip(("uid_map", "gid_map"), inside, outside, strict=True):
-        Path("/proc", process, name).write_bytes(b"%d %d 1" % (inner, outer))
