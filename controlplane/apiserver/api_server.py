@@ -79,6 +79,10 @@ class ApiServer:
         await self.http.start()
         await self.core.start()
 
+    def disconnect_revoked(self) -> None:
+        """End the watches and streams of certificates that were revoked after they began."""
+        self.http.disconnect(self.core.authentication.callers.is_revoked)
+
     async def stop(self) -> None:
         """Leave the endpoints, end watches, drain requests, then release everything."""
         await self.core.withdraw()

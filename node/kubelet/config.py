@@ -1,6 +1,6 @@
 """The settings of a kubelet."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -30,6 +30,8 @@ class KubeletConfig:
     server_key: Path
     client_authority: Path
     """The CA that signs the client certificates for the node API."""
+    revoked_groups: Set[str] = frozenset()
+    """Client certificates with one of these groups are refused; the set may grow."""
     addresses: tuple[str, ...] = ()
     """The node's own. Empty: the first address of each of its pod ranges."""
     port: int = 10250

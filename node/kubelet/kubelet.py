@@ -423,6 +423,7 @@ class Kubelet:
             certificate=self._config.server_certificate,
             key=self._config.server_key,
             client_authority=self._config.client_authority,
+            revoked_groups=self._config.revoked_groups,
             port=self._config.port,
         )
         streams = StreamHandlers(StreamRequests(self._pods.pod, self._cache, self._runtime))

@@ -15,7 +15,7 @@ that opens some of the paths (`token_access`). Any certificate of the cluster's 
 """
 
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Set
 from contextlib import aclosing
 from dataclasses import dataclass
 from pathlib import Path
@@ -50,6 +50,8 @@ class NodeApiConfig:
     """Certificates of this authority may come in."""
     port: int
     """0: any free port."""
+    revoked_groups: Set[str] = frozenset()
+    """Client certificates with one of these groups are refused; the set may grow."""
 
 
 class NodeApi:
@@ -125,6 +127,8 @@ class NodeApi:
     async def _check(self, request: web.Request) -> int:
         """The status that the request deserves."""
         groups = _groups(request)
+        if groups and not groups.isdisjoint(self._config.revoked_groups):
+            return 401
         if groups is not None and (GROUP in groups or request.path == "/healthz"):
             return 200
         scheme, _, token = request.headers.get("Authorization", "").partition(" ")

@@ -11,6 +11,8 @@ PEER_NETWORK_PORT = 10251
 """TCP, at a node's address: links. At addresses of its pod range: probes of routes."""
 VXLAN_PORT = 8472
 """Linux's and flannel's, so that guides to firewalls apply."""
+VXLAN_PROBE_REPLY = b"pong"
+"""From a machine that is joining. Shorter than a VXLAN header, so the tunnel discards it."""
 
 
 def guard(
@@ -28,6 +30,7 @@ def guard(
     if tunnelled is not None:
         vxlan = nft.udp_dport(VXLAN_PORT)
         rules += [vxlan + nft.saddr(IPv4Network(peer)) + nft.accept() for peer in tunnelled]
+        rules.append(vxlan + nft.udp_payload_length(len(VXLAN_PROBE_REPLY)) + nft.accept())
         rules.append(vxlan + nft.drop())
     rules.append(nft.iif(uplink) + nft.accept())
     rules += [nft.iif(link) + nft.saddr(pods) + nft.accept() for link, pods in routed]

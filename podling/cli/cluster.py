@@ -22,6 +22,10 @@ from podling.launcher.timings import PROFILES
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 ON_A_MACHINE = {"replicas": 1, "nodes": 1, "timings": "machines"}
 """The defaults with --advertise."""
+UNENCRYPTED = (
+    "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
+    "advertise the address of a VPN, or make the cluster with --network loopback"
+)
 
 
 def say(text: str) -> None:
@@ -84,6 +88,9 @@ def local_cluster(layout: Layout) -> LocalCluster:
     help="A folder that every machine mounts, for the StorageClass podling-shared.",
 )
 @click.option("--restore", type=FILE, help="Begin with the content of a `podling backup`.")
+@click.option(
+    "--new-keys", is_flag=True, help="With --restore: invalidate all earlier credentials."
+)
 @click.option("--etcd-servers", default="", help="URLs of an etcd to keep the objects in.")
 @click.option("--etcd-cafile", type=FILE, help="The authority of that etcd.")
 @click.option("--etcd-certfile", type=FILE, help="A client certificate for that etcd.")
@@ -104,7 +111,9 @@ def local_cluster(layout: Layout) -> LocalCluster:
     "--timeout", default=120.0, show_default=True, help="Seconds for all of it, until all is Ready."
 )
 @click.pass_context
-def up(context: click.Context, /, timeout: float, restore: Path | None, **options: Any) -> None:
+def up(
+    context: click.Context, /, timeout: float, restore: Path | None, new_keys: bool, **options: Any
+) -> None:
     """Make a cluster, or start what is missing of one; return when all is Ready.
 
     --replicas, --nodes and --timings are for a new cluster; one that is there keeps its own.
@@ -113,13 +122,19 @@ def up(context: click.Context, /, timeout: float, restore: Path | None, **option
     given = {name: value for name, value in options.items() if _is_given(context, name)}
     spec = ClusterSpec(**(ON_A_MACHINE | given if options["advertise"] else given))
     if restore is not None:
-        context.invoke(load_command("podling.cli.backup:restore"), path=restore, spec=spec)
+        context.invoke(
+            load_command("podling.cli.backup:restore"), path=restore, spec=spec, new_keys=new_keys
+        )
+    elif new_keys:
+        raise click.UsageError("--new-keys needs --restore FILE")
     cluster = local_cluster(layout).up(spec, timeout)
     _warn_ignored(context, cluster)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("on up to two more machines, within an hour:")
         click.echo(f"  {Administration(layout, system_wall_clock).join_command(uses=2)}")
+        if cluster.has_private_network:
+            say(UNENCRYPTED)
 
 
 def announce(layout: Layout, cluster: Cluster) -> None:
@@ -140,7 +155,7 @@ def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
         "max_nodes": cluster.max_nodes,
         "max_pods": cluster.max_pods,
         "timings": cluster.timings,
-        "network": "loopback" if cluster.network.startswith("127.") else cluster.network,
+        "network": cluster.network if cluster.has_private_network else "loopback",
         "load_balancer_pool": cluster.load_balancer_pool or "none",
         "advertise": cluster.machine.address if cluster.machine else "none",
         "name": cluster.machine.name if cluster.machine else "none",

@@ -91,8 +91,13 @@ def machine() -> None:
 @click.pass_obj
 def remove(layout: Layout, name: str) -> None:
     """Remove a machine for good, with its replica and its Node. Drain one that still runs first."""
-    Administration(layout, system_wall_clock).remove(name)
-    click.echo(f"removed {name}")
+    removed = Administration(layout, system_wall_clock).remove(name)
+    click.echo(f"removed {name}, and revoked its certificates")
+    if removed.has_replica:
+        say(
+            "its disk has the keys of the cluster: erase it. If it was stolen, replace them: "
+            "`podling backup FILE`, then begin again with `podling up --restore FILE --new-keys`"
+        )
 
 
 @click.command()
@@ -102,5 +107,6 @@ def kubeconfig(layout: Layout) -> None:
     """Print an administrator's kubeconfig for use elsewhere, with a context for each replica."""
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
-    content = credentials.portable_kubeconfig(layout, roster.all_replicas(layout, cluster))
+    signer = credentials.authority(layout, cluster, system_wall_clock)
+    content = credentials.portable_kubeconfig(signer, roster.all_replicas(layout, cluster))
     click.echo(yaml.safe_dump(content), nl=False)

@@ -136,6 +136,11 @@ class Cluster:
         return f"https://{self.api_address}:{self.api_port}"
 
     @property
+    def has_private_network(self) -> bool:
+        """False if pods have loopback addresses."""
+        return not self.network.startswith("127.")
+
+    @property
     def service_network(self) -> str:
         """The lower quarter of the cluster's network."""
         return str(next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2)))

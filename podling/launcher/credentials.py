@@ -4,6 +4,7 @@ import base64
 import datetime
 import ipaddress
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import yaml
@@ -25,7 +26,10 @@ MASTERS = "system:masters"
 REPLICAS = "podling:replicas"
 MACHINES = "podling:machines"
 MACHINE_UID = "podling:machine-uid:"
-"""Begins a group that only one machine is in."""
+"""Begins the group that all certificates of one machine have, by which they are revoked."""
+REGISTRAR = "registrar.podling.invalid"
+"""A DNS name that only the agents of replicas have: join tokens are sent to no other server."""
+ADMINISTRATOR = Subject("kubernetes-admin", [MASTERS])
 MACHINE_LIFETIME = datetime.timedelta(days=365)
 """Of certificates in a cluster over several machines, whose agents rotate them."""
 
@@ -41,8 +45,8 @@ API_HOST_NAMES = (
 def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[str], None]) -> None:
     """Write every certificate that is missing, and the kubeconfig; keep those that are good.
 
-    All can be made again from the authority, so what is damaged or somebody else's is replaced,
-    and `say` told of it. Raises CredentialsError.
+    All can be made again from the authority, so what is damaged or foreign is replaced,
+    and reported to `say`. Raises CredentialsError.
     """
     if cluster.replicas:
         signer = authority(layout, cluster, clock)
@@ -80,12 +84,12 @@ def renew(layout: Layout, cluster: Cluster, clock: WallClock) -> None:
 
 def machine_identities(machine: Machine) -> dict[str, Subject]:
     """Those that a joining machine requests. Only a replica's kubeconfig is an administrator's."""
-    identities = {AGENT: _agent(machine)}
+    identities = {AGENT: _agent(machine, registrar=machine.has_replica)}
     if machine.has_node:
         identities[machine.node_name] = _node(machine.node_name, machine.address)
     if not machine.has_replica:
-        identities[ADMIN] = _agent(machine)
-    return identities
+        identities[ADMIN] = identities[AGENT]
+    return {name: _revocable(subject, machine) for name, subject in identities.items()}
 
 
 def replica_files(layout: Layout) -> dict[str, str]:
@@ -115,7 +119,16 @@ def _is_kubeconfig(path: Path) -> bool:
 
 
 def _identities(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
-    yield ADMIN, Subject("kubernetes-admin", [MASTERS])
+    for name, subject in _subjects(cluster):
+        yield name, _revocable(subject, cluster.machine) if cluster.machine else subject
+
+
+def _revocable(subject: Subject, machine: Machine | MachineEntry) -> Subject:
+    return replace(subject, organisations=[*subject.organisations, MACHINE_UID + machine.uid])
+
+
+def _subjects(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
+    yield ADMIN, ADMINISTRATOR
     yield SCHEDULER, Subject("system:kube-scheduler")
     yield CONTROLLERS, Subject("system:kube-controller-manager")
     yield KUBELET_CLIENT, Subject("kube-apiserver-kubelet-client", [MASTERS])
@@ -129,16 +142,16 @@ def _identities(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
     for node in cluster.nodes:
         yield node.name, _node(node.name, node.address)
     if cluster.machine is not None:
-        yield AGENT, _agent(cluster.machine)
+        yield AGENT, _agent(cluster.machine, registrar=True)
 
 
 def _node(name: str, address: str) -> Subject:
     return Subject(f"system:node:{name}", ["system:nodes"], [address], [name])
 
 
-def _agent(machine: Machine | MachineEntry) -> Subject:
-    groups = [MACHINES, MACHINE_UID + machine.uid]
-    return Subject(f"podling:machine:{machine.name}", groups, [machine.address])
+def _agent(machine: Machine | MachineEntry, *, registrar: bool) -> Subject:
+    names = [REGISTRAR] if registrar else []
+    return Subject(f"podling:machine:{machine.name}", [MACHINES], [machine.address], names)
 
 
 def _kubeconfig(layout: Layout, cluster: Cluster) -> dict[str, object]:
@@ -172,10 +185,10 @@ def kubeconfig(server: str, authority: str, certificate: str, key: str) -> dict[
     }
 
 
-def portable_kubeconfig(layout: Layout, replicas: Sequence[ReplicaEntry]) -> dict[str, object]:
-    """The administrator's, in one file, with a context for each replica."""
-    files = layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN)
-    trusted, certificate, key = (base64.b64encode(file.read_bytes()).decode() for file in files)
+def portable_kubeconfig(signer: Authority, replicas: Sequence[ReplicaEntry]) -> dict[str, object]:
+    """An administrator's, with a context for each replica; it outlasts this machine's removal."""
+    texts = signer.pem, *signer.sign(ADMINISTRATOR)
+    trusted, certificate, key = (base64.b64encode(text).decode() for text in texts)
     user = {"client-certificate-data": certificate, "client-key-data": key}
     return {
         "apiVersion": "v1",

@@ -8,6 +8,7 @@ import podling
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, Machine
 from tests.machines.register import Register
+from tests.machines.test_joining import wait_until_locked_out
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -102,6 +103,7 @@ def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[M
         lan[4](join)
         lost.boot()
         assert "vm1 was removed" in lost.refuses("podling up")
+        wait_until_locked_out(lost, third)
         system_pods = "podling kubectl get pods -n kube-system"
         eventually(lambda: "vm1" not in third(system_pods), 90, lambda: third(system_pods))
         second.power_off()

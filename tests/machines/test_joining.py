@@ -1,5 +1,6 @@
 """What cannot work is refused in one line, and leaves the cluster as it was."""
 
+import http.client
 import ssl
 from collections.abc import Iterator
 from contextlib import closing
@@ -10,8 +11,8 @@ import pytest
 
 from podling import __version__
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher import certificates, credentials
-from podling.launcher.addresses import AGENT_PORT
+from podling.launcher import certificates, credentials, tls
+from podling.launcher.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.machines import joining, roster
 from podling.launcher.machines.messages import JoinRequest
@@ -58,13 +59,23 @@ NAT = (
         (JOIN.replace("{secret}", "x" * 16), "the token is wrong"),
         (JOIN.replace("{pin}", "0" * 32), "not for the cluster at 192.168.77.1"),
         (JOIN.replace("192.168.77.1", "192.0.2.1"), "cannot reach 192.0.2.1"),
-        (JOIN.replace("77.1", "77.2"), "is only a node"),
+        (JOIN.replace("77.1", "77.2"), "is only a node, and was not sent the token"),
         (f"{JOIN} --name vm2", "is called vm2, too"),
         (f"{JOIN} --advertise 192.168.77.1", "not an address of this machine"),
         (f"iptables -A INPUT -p tcp --dport 2380 -j REJECT; {JOIN}", "port 2380 of this machine"),
         (f"iptables -A OUTPUT -p tcp --dport 10250 -j REJECT; {JOIN}", "port 10250 of vm1"),
         (f"iptables -A INPUT -s 192.168.77.2 -j REJECT; {JOIN}", "vm2 cannot connect"),
         (f"ip route add 10.44.7.0/24 dev eth0; {JOIN}", "network 10.44.0.0/16"),
+        pytest.param(
+            f"iptables -A INPUT -p udp --dport 8472 -j DROP; {JOIN}",
+            "UDP port 8472, which",
+            marks=slow,
+        ),
+        pytest.param(
+            f"iptables -A OUTPUT -p udp --dport 8472 -j DROP; {JOIN}",
+            "UDP port 8472, which",
+            marks=slow,
+        ),
         (f"{NAT}; {JOIN}", "without NAT"),
         (
             f"mkdir -p other/data/replica-1 other/logs other/pki other/run; {JOIN} --dir other",
@@ -104,6 +115,15 @@ def test_a_revoked_token_is_refused(two: Lan, newcomer: Machine) -> None:
     join = two[1]("podling token create").strip()
     two[1](f"podling token revoke {join.split()[-1]}")
     assert "revoked" in newcomer.refuses(join)
+
+
+@slow
+def test_an_overlapping_pod_range_is_refused(two: Lan, newcomer: Machine, token: str) -> None:
+    stale = {"metadata": {"name": "node-stale"}, "spec": {"podCIDR": "10.44.66.0/25"}}
+    two[1].apply({"apiVersion": "v1", "kind": "Node", **stale})
+    join = f"podling join 192.168.77.1 --token {token} --name stale"
+    assert "overlaps that of node-vm2" in newcomer.refuses(join)
+    two[1]("podling kubectl delete node node-stale")
 
 
 def test_a_machine_joins_once(two: Lan, token: str) -> None:
@@ -149,17 +169,43 @@ def test_a_token_does_not_give_the_identity_of_another_machine(
         )
 
 
-def test_a_machine_that_is_removed_stops_and_its_token_is_spent(
-    two: Lan, newcomer: Machine
-) -> None:
-    join = two[1]("podling token create --nodes-only").strip()
-    newcomer(f"ip address add 192.168.77.33/24 dev eth0; {join} --advertise 192.168.77.33")
+def wait_until_locked_out(removed: Machine, member: Machine) -> None:
+    """With every certificate that it has."""
 
-    two[1]("podling machine remove vm3")
+    def statuses() -> Iterator[int]:
+        for identity in {file.stem for file in removed.layout.pki.glob("*.crt")} - {"ca"}:
+            probe = ApiProbe(tls.client_context(removed.layout, identity))
+            for door in (API_PORT, "/api"), (KUBELET_PORT, "/healthz"), (AGENT_PORT, "/v1/report"):
+                try:
+                    removed.call(probe.get, member.address, *door, 30)
+                    yield 200
+                except ProbeError as error:
+                    yield error.status
+
+    eventually(lambda: set(statuses()) == {401, 403}, 60, lambda: str(list(statuses())))
+
+
+def test_a_machine_that_is_removed_loses_access_and_stops(two: Lan, newcomer: Machine) -> None:
+    join = two[1]("podling token create --nodes-only --uses 2").strip()
+    newcomer(f"ip address add 192.168.77.33/24 dev eth0; {join} --advertise 192.168.77.33")
+    node = tls.client_context(newcomer.layout, "node-vm3")
+    with closing(
+        http.client.HTTPSConnection(two[1].address, API_PORT, timeout=90, context=node)
+    ) as connection:
+        newcomer.call(connection.request, "GET", "/api/v1/services?watch=1")
+        watch = connection.getresponse()
+        assert watch.status == 200
+
+        two[1]("podling machine remove vm3")
+
+        with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+            watch.read()
+    wait_until_locked_out(newcomer, two[1])
 
     processes = "cat /proc/[0-9]*/cmdline"
     eventually(lambda: ".podling" not in newcomer.run(processes).stdout, 90, lambda: "vm3 to stop")
     assert "was removed" in newcomer.refuses("podling up")
     assert "node-vm3" not in two[1]("podling kubectl get nodes")
     newcomer("rm -r .podling/cluster.yaml .podling/data")  # it keeps its key
-    assert "used up" in newcomer.refuses(join)
+    assert "key was revoked" in newcomer.refuses(join)
+    assert "used up" in newcomer.refuses(f"{join} --dir with-a-new-key")

@@ -91,6 +91,24 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
         )
 
 
+def test_new_keys_end_all_credentials_and_keep_the_objects(lan: Lan) -> None:
+    (first,) = lan.cluster()
+    token = first("podling kubectl create token default").strip()
+    first("podling kubectl create configmap kept && podling kubeconfig >old")
+    first("podling backup saved && podling down --purge")
+
+    first(f"podling up --advertise {first.address} --restore saved --new-keys")
+
+    first("podling kubectl get configmap kept")
+    thief = f"kubectl --insecure-skip-tls-verify -s https://{first.address}:6443 get --raw /api"
+    first(f"{thief} --kubeconfig .podling/kubeconfig")
+    assert first.run(f"{thief} --kubeconfig old").returncode
+    assert "must be logged in" in first.run(f"{thief} --token {token}").stdout
+    published = "podling kubectl get configmap kube-root-ca.crt -o jsonpath={.data.*}"
+    authority = first.layout.certificate("ca").read_text()
+    eventually(lambda: first(published) == authority, 60, lambda: first(published))
+
+
 @pytest.mark.skipif(not shutil.which("etcd"), reason="there is no etcd (apt install etcd-server)")
 def test_replicas_share_a_real_etcd(lan: Lan) -> None:
     url = f"http://{lan[9].address}:2379"

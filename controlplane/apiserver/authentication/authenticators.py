@@ -1,6 +1,6 @@
 """All ways to show who one is: a certificate, else the first that knows the bearer token."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -29,10 +29,20 @@ class TokenAuthenticator(Protocol):
 class Authenticators:
     """A union of authenticators, tried in order."""
 
-    def __init__(self, tokens: Sequence[TokenAuthenticator], audiences: Sequence[str]) -> None:
+    def __init__(
+        self,
+        tokens: Sequence[TokenAuthenticator],
+        audiences: Sequence[str],
+        revoked_groups: Set[str] = frozenset(),
+    ) -> None:
         """`audiences`: whom tokens must be meant for, to be good for this API (--api-audiences)."""
         self._tokens = tokens
         self.audiences = tuple(audiences)
+        self._revoked_groups = revoked_groups
+
+    def is_revoked(self, user: User) -> bool:
+        """Whether the certificate that names this user is no longer accepted."""
+        return not self._revoked_groups.isdisjoint(user.groups)
 
     async def request(self, certificate: Mapping[str, Any] | None, authorization: str) -> User:
         """The caller of an HTTP request, by certificate or by the header `Authorization`.
@@ -41,6 +51,8 @@ class Authenticators:
         fetches a new one, and one that counted as anonymous would look for missing rights.
         """
         user = authn.identify(certificate)
+        if self.is_revoked(user):
+            raise errors.Unauthorized()
         scheme, _, token = authorization.strip().partition(" ")
         if user != authn.ANONYMOUS_USER or scheme.lower() != "bearer" or not token.strip():
             return user

@@ -1,6 +1,6 @@
 """Which credentials a server takes, and the authenticators that this comes to."""
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Set
 from dataclasses import dataclass, field
 
 from podling.aiokit.clock import WallClock
@@ -32,6 +32,8 @@ class AuthenticationConfig:
     bootstrap_tokens: bool = False
     """--enable-bootstrap-token-auth."""
     oidc: OidcConfig | None = None
+    revoked_groups: Set[str] = frozenset()
+    """Certificates with one of these are refused. It may grow: `ApiServer.disconnect_revoked`."""
 
 
 class Authentication:
@@ -61,4 +63,4 @@ class Authentication:
             found.append(BootstrapTokens(objects, audiences, clock))
         if config.oidc is not None:
             found.append(OidcTokens(config.oidc, audiences, clock))
-        self.callers = Authenticators(found, audiences)
+        self.callers = Authenticators(found, audiences, config.revoked_groups)

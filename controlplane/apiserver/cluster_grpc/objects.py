@@ -117,6 +117,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
 
     async def Watch(self, request: Any, context: Any) -> AsyncIterator[cluster_pb2.WatchEvent]:
         resource = await self._resource(context, request)
+        user = self._user_of(context)
         state = request.resource_version in ("", "0")
         options = ListOptions(
             label_selector=request.label_selector,
@@ -139,6 +140,8 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         async with TaskSet("grpc-watch") as tasks:
             tasks.spawn(sink.fill(stream), name=resource.kind.plural)
             async for frame in sink.pieces():
+                if self._core.authentication.callers.is_revoked(user):
+                    await status_codes.abort(context, errors.Unauthorized())
                 event = cluster_pb2.WatchEvent.FromString(frame)
                 if event.type == cluster_pb2.WatchEvent.UNKNOWN:
                     await status_codes.abort(

@@ -11,7 +11,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_health.v1.health import aio as health
 from grpc_reflection.v1alpha import reflection
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.cluster_grpc import status_codes
 from podling.controlplane.apiserver.cluster_grpc.message_budget import MessageBudget
@@ -100,10 +100,10 @@ class GrpcServer:
             ],
         )
         cluster_pb2_grpc.add_ObjectsServicer_to_server(
-            ObjectsService(self._core, user_of_peer), server
+            ObjectsService(self._core, self._user_of), server
         )
         cluster_pb2_grpc.add_ClusterServicer_to_server(
-            ClusterService(self._report, user_of_peer, self._config.podling_version), server
+            ClusterService(self._report, self._user_of, self._config.podling_version), server
         )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
         services = [service.full_name for service in _services()]
@@ -114,6 +114,10 @@ class GrpcServer:
         self._server = server
         for name in ("", *services):
             await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
+
+    def _user_of(self, context: Any) -> User:
+        user = user_of_peer(context)
+        return ANONYMOUS_USER if self._core.authentication.callers.is_revoked(user) else user
 
     async def stop(self) -> None:
         """Unready first; then calls under way have a moment to end."""

@@ -20,7 +20,7 @@ from multidict import CIMultiDict
 from podling.aiokit import http_upgrade
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.controlplane.apiserver.access import impersonation
-from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User
+from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User, identify
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
 from podling.controlplane.apiserver.rest import web_socket_body
@@ -158,6 +158,14 @@ class HttpServer:
         if self._runner is not None:
             await self._runner.cleanup()
             self._runner = None
+
+    def disconnect(self, condition: Callable[[User], bool]) -> None:
+        """Abort the connections, streams included, whose certificate names such a user."""
+        server = self._runner.server if self._runner else None
+        for connection in server.connections if server else ():
+            transport = connection.transport
+            if transport and condition(identify(transport.get_extra_info("peercert"))):
+                transport.abort()
 
     async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
         for acceptor in self._acceptors:

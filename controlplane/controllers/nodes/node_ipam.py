@@ -31,6 +31,11 @@ class Range:
     def count(self) -> int:
         return 1 << (self._prefix - self._network.prefixlen)
 
+    def irregular(self, networks: Collection[str]) -> list[Network]:
+        """Those that are not the size of a part: they were set by hand."""
+        suffix = f"/{self._prefix}"
+        return [ip_network(each, strict=False) for each in networks if not each.endswith(suffix)]
+
     def part(self, index: int) -> str:
         size = 1 << (self._network.max_prefixlen - self._prefix)
         first = self._network.network_address + index * size
@@ -45,10 +50,10 @@ def plan_network(range_: Range, node: str, taken: Collection[str]) -> str | None
     """
     digits = node[len(node.rstrip("0123456789")) :]
     preferred = [int(digits)] if digits and 0 < int(digits) < range_.count else []
-    used = set(taken)
+    used, irregular = set(taken), range_.irregular(taken)
     for index in (*preferred, *range(1, range_.count), 0):
         part = range_.part(index)
-        if part not in used:
+        if part not in used and not any(map(ip_network(part).overlaps, irregular)):
             return part
     return None
 

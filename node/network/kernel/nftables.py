@@ -72,6 +72,12 @@ def udp_dport(port: int) -> bytes:
     return udp + load + _equals(port.to_bytes(2))
 
 
+def udp_payload_length(length: int) -> bytes:
+    """After `udp_dport`, which checks the protocol."""
+    load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 4, 2)
+    return load + _equals((8 + length).to_bytes(2))
+
+
 def fib_daddr_local() -> bytes:
     load = _expression("fib", _REGISTER, _FIB_ADDRTYPE, _FIB_DADDR)
     return load + _equals(struct.pack("=I", _RTN_LOCAL))

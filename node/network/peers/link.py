@@ -11,6 +11,7 @@ import logging
 import socket
 import struct
 from collections import OrderedDict
+from collections.abc import Set
 from functools import partial
 from ipaddress import IPv4Address
 from typing import cast
@@ -37,7 +38,11 @@ class Link(asyncio.Protocol):
 
     _transport: asyncio.Transport
 
-    def __init__(self, own: Peer, peer: Peer, on_problem: OnProblem) -> None:
+    def __init__(
+        self, own: Peer, peer: Peer, revoked_groups: Set[str], on_problem: OnProblem
+    ) -> None:
+        self._revoked_groups = revoked_groups
+        self._groups: set[str] = set()
         self._own = own
         self._peer = peer
         self._on_problem = on_problem
@@ -82,9 +87,13 @@ class Link(asyncio.Protocol):
             pair for part in transport.get_extra_info("peercert")["subject"] for pair in part
         }
         name = ("commonName", f"system:node:{self._peer.name}")
-        self.authenticated = {name, ("organizationName", "system:nodes")} <= subject
+        self._groups = {value for key, value in subject if key == "organizationName"}
+        self.authenticated = name in subject and self._is_node()
         if not self.authenticated:
             self.close()
+
+    def _is_node(self) -> bool:
+        return "system:nodes" in self._groups and self._groups.isdisjoint(self._revoked_groups)
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self.authenticated:
@@ -173,9 +182,9 @@ class Link(asyncio.Protocol):
             self._transport.write(frames.HEADER.pack(kind, number, len(payload)) + payload)
 
     async def _ping(self) -> None:
-        while self._silence < PINGS_MISSED:
+        while self._silence < PINGS_MISSED and self._is_node():
             self._send(0, Type.PING, b"")
             self._silence += 1
             await asyncio.sleep(PING_SECONDS)
-        log.warning("ending the link to %s, which is silent", self._peer.name)
+        log.warning("ending the link to %s, which is silent or was removed", self._peer.name)
         self.close()

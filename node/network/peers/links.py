@@ -5,7 +5,7 @@ import functools
 import logging
 import socket
 import ssl
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Set
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import NamedTuple
@@ -34,6 +34,8 @@ class NodeCredentials(NamedTuple):
     certificate: Path
     key: Path
     authority: Path
+    revoked_groups: Set[str] = frozenset()
+    """Of removed machines: their successors may have the same name and address."""
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
@@ -107,7 +109,7 @@ class Links:
             if peer not in self._links:
                 raise OSError(f"it has not connected; {remedy}")
             return
-        link = Link(own, peer, self._on_problem)
+        link = self._link(peer)
         try:
             async with asyncio.timeout(HANDSHAKE_SECONDS):
                 await asyncio.get_running_loop().create_connection(
@@ -120,6 +122,9 @@ class Links:
         except OSError as error:
             raise OSError(f"{str(error) or 'timed out'}; {remedy}") from None
         await self._run(peer, link)
+
+    def _link(self, peer: Peer) -> Link:
+        return Link(self._own, peer, self._credentials.revoked_groups, self._on_problem)
 
     async def _accept(self, listener: socket.socket) -> None:
         while True:
@@ -135,7 +140,7 @@ class Links:
                 connection.close()
 
     async def _serve(self, peer: Peer, connection: socket.socket) -> None:
-        link = Link(self._own, peer, self._on_problem)
+        link = self._link(peer)
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
                 lambda: link,

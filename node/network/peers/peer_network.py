@@ -30,6 +30,17 @@ class Peer(NamedTuple):
     name: str
     address: IPv4Address
     pods: IPv4Network
+    created: str = ""
+    """The Node's creationTimestamp."""
+
+
+class Members(Protocol):
+    """The machines that have joined. A Node alone proves nothing: its kubelet writes it."""
+
+    nodes: set[tuple[str, str]]
+    """Name and address of each."""
+    subscribers: list[Callable[[], None]]
+    """Called after each change."""
 
 
 class Backend(Protocol):
@@ -55,13 +66,17 @@ def read_node(node: Object) -> Peer | None:
     pods = next((text for text in ranges if ":" not in text), None)
     if address is None or pods is None:
         return None
-    return Peer(meta.name(node), IPv4Address(address), IPv4Network(pods))
+    created = node["metadata"].get("creationTimestamp", "")
+    return Peer(meta.name(node), IPv4Address(address), IPv4Network(pods), created)
 
 
 def plan_peers(own: Peer, others: Iterable[Peer]) -> tuple[list[Peer], list[str]]:
-    """The peers, and a message for each node that cannot be one as its pod range overlaps."""
+    """The peers, and a message for each node that cannot be one as its pod range overlaps.
+
+    The older Node keeps a range, so that a node cannot take another's by registering again.
+    """
     accepted, problems = [own], []
-    for peer in sorted(others):
+    for peer in sorted(others, key=lambda each: (each.created, each.name)):
         rival = next((one for one in accepted if one.pods.overlaps(peer.pods)), None)
         if rival is None:
             accepted.append(peer)
@@ -83,6 +98,7 @@ class PeerNetwork:
         node: str,
         pod_network: IPv4Network,
         backend: Backend,
+        members: Members,
         informers: InformerFactory,
         events: EventRecorder,
         on_death: OnDeath | None = None,
@@ -91,6 +107,7 @@ class PeerNetwork:
         self._node = node
         self._pod_network = pod_network
         self._backend = backend
+        self._members = members
         self._nodes = informers.informer(kinds.NODE)
         self._events = events
         self._own: Peer | None = None
@@ -108,6 +125,7 @@ class PeerNetwork:
     async def _follow(self) -> None:
         changed = asyncio.Event()
         self._nodes.subscribe(lambda _: changed.set())
+        self._members.subscribers.append(changed.set)
         await self._nodes.wait_synced()
         while True:
             changed.clear()
@@ -121,7 +139,12 @@ class PeerNetwork:
 
     async def _reconcile(self) -> None:
         found = filter(None, self._nodes.read(read_node))
-        nodes = {node for node in found if node.pods.subnet_of(self._pod_network)}
+        nodes = {
+            node
+            for node in found
+            if node.pods.subnet_of(self._pod_network)
+            and (node.name, str(node.address)) in self._members.nodes
+        }
         own = self._own or next((node for node in nodes if node.name == self._node), None)
         if own is None or nodes == self._known:
             return

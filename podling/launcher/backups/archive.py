@@ -104,11 +104,11 @@ async def _has_quorum(address: str) -> bool:
     return True
 
 
-def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
+def restore(layout: Layout, path: Path, spec: ClusterSpec, *, new_keys: bool) -> None:
     """Make a new cluster of the shape of `spec`, with the objects and keys of a backup.
 
     It has a new cluster id, so that no member of the old one can be taken for one of its own.
-    Raises LauncherError.
+    With `new_keys` the keys are left out, and `up` generates others. Raises LauncherError.
     """
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
@@ -125,7 +125,7 @@ def restore(layout: Layout, path: Path, spec: ClusterSpec) -> None:
             cluster, listener = cluster_spec.design(spec, rng, network, former)
         listener.close()
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
-        for name in (*KEYS, *OPTIONAL):
+        for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
             if (scratch / name).exists():
                 write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
     cluster_spec.create(layout, cluster, spec)

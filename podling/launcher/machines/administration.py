@@ -10,7 +10,7 @@ from podling.launcher.addresses import AGENT_PORT
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.layout import Layout
 from podling.launcher.machines import membership, roster, tokens
-from podling.launcher.machines.roster import MachineError, Roster
+from podling.launcher.machines.roster import Machine, MachineError, Roster
 from podling.launcher.machines.tokens import Grant, Token
 
 SECRETS = f"/api/v1/namespaces/{roster.NAMESPACE}/secrets"
@@ -50,7 +50,7 @@ class Administration:
             raise MachineError(f"there is no token {token_id!r}; see: podling token list")
         self._api("DELETE", f"{SECRETS}/{tokens.PREFIX}{token_id}")
 
-    def remove(self, name: str) -> None:
+    def remove(self, name: str) -> Machine:
         """By the agent of a replica that stays: one that leaves cannot finish the job."""
         current = Roster.of(json.loads(self._api("GET", roster.PATH)))
         staying = current.without(current.named(name)).replicas
@@ -59,7 +59,7 @@ class Administration:
             path = f"/v1/machines/{name}"
             try:
                 self._probe.send("DELETE", other.address, AGENT_PORT, path, b"", REQUEST_SECONDS)
-                return
+                return current.named(name)
             except ProbeError as error:
                 busy = error.status == HTTPStatus.SERVICE_UNAVAILABLE
                 why = f"try again after waiting for {error.message}" if busy else error.message

@@ -10,6 +10,7 @@ import ssl
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from http import HTTPStatus
+from typing import Any
 
 import msgspec
 
@@ -22,7 +23,7 @@ from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import Cluster
 from podling.launcher.cluster_network import ClusterNetwork
 from podling.launcher.layout import Layout
-from podling.launcher.machines import membership, roster, tokens
+from podling.launcher.machines import membership, roster, tokens, tunnel_probe
 from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
 from podling.launcher.machines.roster import Machine, MachineError
 from podling.launcher.machines.tokens import Token
@@ -49,6 +50,13 @@ class JoinSpec:
     """Empty: the address from which this machine reaches `server`."""
 
 
+class _RegistrarContext(ssl.SSLContext):
+    """Accepts only a replica's agent: a node that got a token could make itself a replica."""
+
+    def wrap_socket(self, sock: socket.socket, *_: Any, **__: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(sock, server_hostname=credentials.REGISTRAR)
+
+
 def join(
     layout: Layout, spec: JoinSpec, clock: WallClock, deadline: Deadline, say: Callable[[str], None]
 ) -> None:
@@ -64,9 +72,13 @@ def join(
 
     say("checking token, ports, MTU and addresses")
     probe = ApiProbe(ssl.create_default_context(cadata=hello.authority), machine.address)
-    with membership.listening(machine, store=hello.has_store):
+    registrar = ApiProbe(_RegistrarContext(ssl.PROTOCOL_TLS_CLIENT), machine.address)
+    registrar.tls.load_verify_locations(cadata=hello.authority)
+    with membership.listening(machine, store=hello.has_store), contextlib.ExitStack() as stack:
+        if hello.has_tunnel and machine.has_node:
+            stack.enter_context(tunnel_probe.answering(machine.address))
         _check_mtu(probe, server)
-        offer = _request(probe, server, "/v1/preflight", request, deadline, say)
+        offer = _request(registrar, server, "/v1/preflight", request, deadline, say)
     settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}")
     cluster = membership.on_machine(settings, machine, joined=True)
     membership.check_shared_volumes(cluster)
@@ -85,7 +97,7 @@ def join(
         for name in credentials.machine_identities(machine)
     }
     request = replace(request, signing_requests=signing_requests)
-    offer = _request(probe, server, "/v1/join", request, deadline, say)
+    offer = _request(registrar, server, "/v1/join", request, deadline, say)
     for name, text in {**offer.files, "ca.crt": hello.authority}.items():
         write_private(layout.pki / name, text, durable=True)
     roster.save(offer.roster, layout)
@@ -191,6 +203,11 @@ def _request(
         try:
             return probe.send("POST", server, AGENT_PORT, path, body, REQUEST_SECONDS)
         except ProbeError as error:
+            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                raise MachineError(
+                    f"{server} is only a node, and was not sent the token: "
+                    "name a machine with a replica"
+                ) from None
             if error.status != HTTPStatus.SERVICE_UNAVAILABLE:
                 raise MachineError(error.message) from None
             if error.message != waiting_for:

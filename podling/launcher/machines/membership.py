@@ -14,7 +14,7 @@ from podling.launcher.api_probe import ApiProbe, Asking, ProbeError
 from podling.launcher.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster, MachineEntry
 from podling.launcher.layout import Layout
 from podling.launcher.machines import roster
-from podling.launcher.machines.roster import Machine, MachineError, Roster
+from podling.launcher.machines.roster import Machine, MachineError
 
 NAME_MAX = 48
 """With its prefixes a name must fit a label and a certificate's common name."""
@@ -117,9 +117,10 @@ def check_not_removed(layout: Layout, me: MachineEntry) -> None:
     for other in known.replicas:
         with contextlib.suppress(ProbeError, OSError, ValueError):
             ask = ApiProbe.of(layout).get_json
-            current = Roster.of(ask(other.address, addresses.API_PORT, roster.PATH, ASK_SECONDS))
-            if current.cluster_id == known.cluster_id:
-                known = current
+            hello = ask(other.address, addresses.AGENT_PORT, "/v1/hello", ASK_SECONDS)
+            if hello.get("removed_from") == known.cluster_id:
+                known = known.revoking(me.uid)
+            if other.uid != me.uid:
                 break
     if known.find(me.uid) is None:
         raise MachineError(

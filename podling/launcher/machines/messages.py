@@ -31,6 +31,10 @@ class Hello:
     time: float
     has_store: bool
     """False if the cluster keeps its objects in an etcd."""
+    has_tunnel: bool = False
+    """Whether nodes need the UDP port of VXLAN."""
+    removed_from: int = 0
+    """The cluster's id if it has revoked the caller's certificate."""
 
 
 @dataclass(frozen=True, slots=True)

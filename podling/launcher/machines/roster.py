@@ -78,6 +78,8 @@ class Roster:
 
     cluster_id: int
     machines: tuple[Machine, ...]
+    revoked: tuple[str, ...] = ()
+    """The uids of removed machines, whose certificates are refused."""
 
     @classmethod
     def decode(cls, text: str) -> Self:
@@ -86,7 +88,7 @@ class Roster:
             content = json.loads(text)
             fields = [field.name for field in dataclasses.fields(Machine)]
             machines = (Machine(*(each[name] for name in fields)) for each in content["machines"])
-            return cls(content["cluster_id"], tuple(machines))
+            return cls(content["cluster_id"], tuple(machines), tuple(content.get("revoked", ())))
         except (KeyError, TypeError) as error:
             raise ValueError(f"not a list of machines: {error!r}") from None
 
@@ -114,10 +116,18 @@ class Roster:
         raise MachineError(f"the cluster has no machine {name!r}; it has: {known}")
 
     def without(self, machine: Machine) -> "Roster":
-        return Roster(self.cluster_id, tuple(m for m in self.machines if m.uid != machine.uid))
+        others = tuple(each for each in self.machines if each.uid != machine.uid)
+        return dataclasses.replace(self, machines=others)
+
+    def revoking(self, *uids: str) -> "Roster":
+        """Without these machines, for good."""
+        others = tuple(each for each in self.machines if each.uid not in uids)
+        return Roster(self.cluster_id, others, tuple(sorted({*self.revoked, *uids})))
 
     def with_machine(self, machine: Machine) -> "Roster":
-        """Raises MachineError if another one has its name or address."""
+        """Raises MachineError if another one has its name or address, or if it was removed."""
+        if machine.uid in self.revoked:
+            raise MachineError("this machine's key was revoked; first run: podling down --purge")
         others = self.without(machine).machines
         for other in others:
             remove = f"if this one replaces it, first run: podling machine remove {other.name}"
@@ -128,7 +138,7 @@ class Roster:
                     f"the machine at {other.address} is called {other.name}, too: "
                     f"choose another --name, or {remove}"
                 )
-        return Roster(self.cluster_id, (*others, machine))
+        return dataclasses.replace(self, machines=(*others, machine))
 
 
 def load(layout: Layout) -> Roster:

@@ -111,5 +111,6 @@ class Grant:
         return replace(self, used_by=(*self.used_by, use))
 
     def closed_to(self, machine: Machine) -> Self:
-        """After the machine was removed: its use still counts, and cannot be repeated."""
-        return replace(self, used_by=tuple(use.removesuffix(machine.uid) for use in self.used_by))
+        """After the machine was removed: a token that it knows admits no new machine."""
+        known = f"{machine.name}/{machine.uid}" in self.used_by
+        return replace(self, uses=len(self.used_by)) if known else self

@@ -36,7 +36,7 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
     stop, clock, address = Shutdown(), system_wall_clock, membership.entry(cluster).address
     async with contextlib.AsyncExitStack() as stack:
         session = await stack.enter_async_context(agent_client.session(layout, AGENT))
-        monitor = ReplicaMonitor(layout, session, stop.fail)
+        monitor = ReplicaMonitor(layout, membership.entry(cluster).uid, session, stop.fail)
         store = registrar = None
         for replica in cluster.stores:
             target = f"unix:{layout.socket(replica.etcd_socket)}"

@@ -13,6 +13,7 @@ from podling.launcher.cluster_file import Cluster, NodeEntry
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.launcher.layout import Layout
+from podling.launcher.machines.roster_watch import RosterWatch
 from podling.node.network.peers.links import Links, NodeCredentials
 from podling.node.network.peers.peer_network import Backend, PeerNetwork
 from podling.node.network.peers.routes import Routes
@@ -33,7 +34,10 @@ def internal_address(cluster: Cluster, node: NodeEntry) -> str:
 class NodeNetwork:
     """`pods` is for the runtime."""
 
-    def __init__(self, layout: Layout, cluster: Cluster, node: NodeEntry) -> None:
+    def __init__(
+        self, layout: Layout, cluster: Cluster, node: NodeEntry, machines: RosterWatch
+    ) -> None:
+        self._machines = machines
         self._layout = layout
         self._cluster = cluster
         self._node = node
@@ -59,13 +63,16 @@ class NodeNetwork:
             yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)
         if cluster.machine:
             pods, backend = IPv4Network(cluster.pod_network), self._backend(informers)
-            yield PeerNetwork(node.name, pods, backend, informers, events, on_death)
+            yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
 
     def _backend(self, informers: InformerFactory) -> Backend:
         if self._router is not None:
             return Routes(self._router)
         layout, name = self._layout, self._node.name
         files = NodeCredentials(
-            layout.certificate(name), layout.key(name), layout.certificate("ca")
+            layout.certificate(name),
+            layout.key(name),
+            layout.certificate("ca"),
+            self._machines.revoked_groups,
         )
         return Links(files, informers)

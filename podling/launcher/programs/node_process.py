@@ -20,6 +20,7 @@ from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.images import ImageTable
 from podling.launcher.kubelet.power_signal import PowerSignal
 from podling.launcher.layout import Layout
+from podling.launcher.machines.roster_watch import RosterWatch
 from podling.launcher.programs.node_network import NodeNetwork, internal_address
 from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
 from podling.launcher.this_machine import ThisMachine
@@ -52,12 +53,13 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     channel = replicas_channel(layout, cluster, node.name, number)
     informers = InformerFactory(client, rng, on_death=stop.fail)
     events = EventRecorder(client, "service-proxy", system_wall_clock, host=node.name)
-    network = NodeNetwork(layout, cluster, node)
+    machines = RosterWatch(layout, stop.fail)
+    network = NodeNetwork(layout, cluster, node, machines)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, node, network.pods)
     kubelet = Kubelet(
-        _kubelet_config(layout, cluster, node, runtime),
+        _kubelet_config(layout, cluster, node, runtime, machines),
         client,
         informers,
         system_wall_clock,
@@ -68,6 +70,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     )
     parts: list[Component] = [
         LoopLag(metrics),
+        machines,
         runtime,
         informers,
         kubelet,
@@ -113,7 +116,7 @@ def _search_path() -> str:
 
 
 def _kubelet_config(
-    layout: Layout, cluster: Cluster, node: NodeEntry, runtime: RuntimeServer
+    layout: Layout, cluster: Cluster, node: NodeEntry, runtime: RuntimeServer, machines: RosterWatch
 ) -> KubeletConfig:
     timings = PROFILES[cluster.timings]
     return KubeletConfig(
@@ -129,6 +132,7 @@ def _kubelet_config(
         server_certificate=layout.certificate(node.name),
         server_key=layout.key(node.name),
         client_authority=layout.certificate("ca"),
+        revoked_groups=machines.revoked_groups,
         addresses=(node.address,),
         port=node.kubelet_port,
         max_pods=cluster.max_pods,

@@ -55,6 +55,7 @@ from podling.launcher.forking import process_lock
 from podling.launcher.layout import Layout
 from podling.launcher.machines import roster
 from podling.launcher.machines.agent.remote_volumes import RemoteVolumes
+from podling.launcher.machines.roster_watch import RosterWatch
 from podling.launcher.programs import cluster_report
 from podling.launcher.programs.external_etcd import ExternalEtcd
 from podling.launcher.storage_socket.storage_client import StorageClient
@@ -82,11 +83,22 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     store = _storage(layout, cluster, name, stop)
-    server = _api_server(layout, cluster, entry, listener, store, metrics, stop)
+    machines = RosterWatch(layout, stop.fail)
+    dependencies = ApiServerDependencies(
+        system_wall_clock,
+        ids.random_uuid,
+        ids.system_rng(),
+        metrics,
+        stop.fail,
+        _store_reports(store),
+    )
+    server = ApiServer(_api_config(layout, cluster, entry, listener, machines), store, dependencies)
+    machines.subscribers.append(server.disconnect_revoked)
     programs = _grpc_server(layout, cluster, entry, server, store)
     managers = Managers(layout, cluster, name, server, stop)
     parts: list[Component] = [
         LoopLag(metrics),
+        machines,
         store,
         server,
         programs,
@@ -114,19 +126,17 @@ def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
     return StoreReports(state, store.metrics)
 
 
-def _api_server(
+def _api_config(
     layout: Layout,
     cluster: Cluster,
     entry: ReplicaEntry,
     listener: int | None,
-    store: StorageClient | EtcdStorage,
-    metrics: CollectorRegistry,
-    stop: Shutdown,
-) -> ApiServer:
+    machines: RosterWatch,
+) -> ApiServerConfig:
     timings = PROFILES[cluster.timings]
     toleration = round(timings.default_toleration)
     endpoint = Endpoint(entry.address, entry.api_port)
-    config = ApiServerConfig(
+    return ApiServerConfig(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=cluster.service_network,
@@ -140,6 +150,7 @@ def _api_server(
                     jwks_uri=f"https://{entry.address}:{entry.api_port}{issuer.KEYS}",
                 ),
                 bootstrap_tokens=True,
+                revoked_groups=machines.revoked_groups,
             ),
             disabled_plugins=_disabled_plugins(cluster),
             not_ready_toleration_seconds=toleration,
@@ -157,15 +168,6 @@ def _api_server(
             str(layout.certificate("ca")),
         ),
     )
-    dependencies = ApiServerDependencies(
-        system_wall_clock,
-        ids.random_uuid,
-        ids.system_rng(),
-        metrics,
-        stop.fail,
-        _store_reports(store),
-    )
-    return ApiServer(config, store, dependencies)
 
 
 def _disabled_plugins(cluster: Cluster) -> frozenset[str]:

@@ -78,8 +78,8 @@ class AgentServer:
             raise MachineError(f"{self._address} is only a node: name a machine with a replica")
         return self._own_registrar
 
-    async def _hello(self, _: web.Request) -> web.Response:
-        return _json(self._reporter.hello())
+    async def _hello(self, request: web.Request) -> web.Response:
+        return _json(self._reporter.hello(_groups(request)))
 
     async def _echo(self, request: web.Request) -> web.Response:
         return web.Response(body=await request.read())
@@ -91,11 +91,11 @@ class AgentServer:
         return _json(await step(joining, request.remote or ""))
 
     async def _report(self, request: web.Request) -> web.Response:
-        _authorize(request, MACHINES, MASTERS)
+        self._authorize(request, MACHINES, MASTERS)
         return _json(await self._reporter.report(with_links="links" in request.query))
 
     async def _renew(self, request: web.Request) -> web.Response:
-        groups = _authorize(request, MACHINES)
+        groups = self._authorize(request, MACHINES)
         requests = msgspec.json.decode(await request.read(), type=dict[str, str])
         for machine in (await self._registrar.current()).machines:
             if MACHINE_UID + machine.uid in groups:
@@ -103,29 +103,34 @@ class AgentServer:
         raise MachineError("this machine was removed from the cluster")
 
     async def _dial(self, request: web.Request) -> web.Response:
-        _authorize(request, MASTERS)
+        self._authorize(request, MASTERS)
         other = msgspec.json.decode(await request.read(), type=Machine)
         return _json(await self._reporter.closed_ports(other))
 
     async def _remove(self, request: web.Request) -> web.Response:
-        _authorize(request, MASTERS)
+        self._authorize(request, MASTERS)
         await self._registrar.remove(request.match_info["name"])
         return _json({})
 
     async def _volume(self, request: web.Request) -> web.Response:
-        _authorize(request, MASTERS)
+        self._authorize(request, MASTERS)
         change = self._volumes.make if request.method == "PUT" else self._volumes.remove
         await change(await request.json())
         return _json({})
 
+    def _authorize(self, request: web.Request, *allowed: str) -> set[str]:
+        """The caller's groups; raises PermissionError unless one is `allowed`."""
+        groups = _groups(request)
+        if self._reporter.is_revoked(groups):
+            raise PermissionError("this machine was removed from the cluster")
+        if groups.isdisjoint(allowed):
+            raise PermissionError(f"this takes a certificate of {' or '.join(allowed)}")
+        return groups
 
-def _authorize(request: web.Request, *allowed: str) -> set[str]:
-    """The groups of the caller's certificate; raises PermissionError unless one is `allowed`."""
+
+def _groups(request: web.Request) -> set[str]:
     subject = (request.get_extra_info("peercert") or {}).get("subject", ())
-    groups = {value for part in subject for key, value in part if key == "organizationName"}
-    if groups.isdisjoint(allowed):
-        raise PermissionError(f"this takes a certificate of {' or '.join(allowed)}")
-    return groups
+    return {value for part in subject for key, value in part if key == "organizationName"}
 
 
 @web.middleware

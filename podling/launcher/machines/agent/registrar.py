@@ -22,10 +22,10 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
 from podling.launcher import certificates, credentials
-from podling.launcher.cluster_file import AGENT, Cluster
+from podling.launcher.cluster_file import AGENT, HOLLOW_LABEL, Cluster
 from podling.launcher.layout import ADMIN, Layout
 from podling.launcher.machines import membership, tokens
-from podling.launcher.machines.agent import agent_client
+from podling.launcher.machines.agent import address_checks, agent_client
 from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
 from podling.launcher.machines.agent.store_members import StoreMembers
 from podling.launcher.machines.messages import JoinRequest, Offer, version_skew
@@ -38,11 +38,12 @@ from podling.launcher.machines.roster import (
     Roster,
 )
 from podling.launcher.machines.tokens import Grant, Token
+from podling.node.network.firewall import VXLAN_PORT
 
 log = logging.getLogger(__name__)
 
 INTERVAL = 0.5
-DIAL_SECONDS = 8.0
+DIAL_SECONDS = 12.0
 RBAC = "rbac.authorization.k8s.io"
 ROLE: Object = {
     "metadata": {"name": credentials.MACHINES},
@@ -116,6 +117,11 @@ class Registrar:
                 )
         except agent_client.AgentError:
             return False
+        if VXLAN_PORT in closed:
+            raise MachineError(
+                f"UDP port {VXLAN_PORT}, which carries pod traffic, is closed between this machine "
+                f"and {other.name} ({other.address}): open it in the firewalls of both"
+            )
         if closed:
             raise MachineError(
                 f"{other.name} cannot connect to TCP port {', '.join(map(str, closed))} of this "
@@ -138,6 +144,7 @@ class Registrar:
                 member = replace(machine, member_id=await self._store.add_learner(machine))
             except MachineError:
                 await self._forget(machine)
+                await self._edit(lambda roster: roster.without(machine))
                 raise
             current = await self._edit(lambda roster: roster.with_machine(member))
         log.info("%s at %s has joined (%s)", machine.name, machine.address, machine.role)
@@ -163,13 +170,13 @@ class Registrar:
             closed = Grant.of(secret).closed_to(machine).to_secret()
             await self._client.update(kinds.SECRET, closed | {"metadata": secret["metadata"]})
         await self._forget(machine)
+        await self._edit(lambda roster: roster.revoking(machine.uid))
         log.info("%s was removed", name)
 
     async def _forget(self, machine: Machine) -> None:
         if self._store is not None:
             await self._store.remove(machine)
         await self._delete_objects(machine)
-        await self._edit(lambda roster: roster.without(machine))
 
     async def current(self) -> Roster:
         return Roster.of(await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE))
@@ -188,6 +195,8 @@ class Registrar:
             )
         current = await self.current()
         current.with_machine(machine)
+        nodes = await self._client.list(kinds.NODE, label_selector=f"!{HOLLOW_LABEL}")
+        address_checks.check(self._cluster, machine, nodes.items)
         before = current.find(machine.uid)
         changed = before is not None and replace(before, member_id=machine.member_id) != machine
         if changed or (self._store is not None and await self._store.has_started(machine)):
@@ -243,9 +252,12 @@ class Registrar:
                 await self._client.create(kind, obj)
         stored = await self._client.get(kinds.CONFIG_MAP, CONFIG_MAP, NAMESPACE)
         with contextlib.suppress(ValueError):
-            if Roster.of(stored).cluster_id == ours.cluster_id:
+            theirs = Roster.of(stored)
+            if theirs.cluster_id == ours.cluster_id:
                 return
-            for former in Roster.of(stored).machines:
+            uids = (each.uid for each in theirs.machines if ours.find(each.uid) is None)
+            ours = ours.revoking(*theirs.revoked, *uids)
+            for former in theirs.machines:
                 if former.name not in {each.name for each in ours.machines}:
                     await self._delete_objects(former)
         await self._write(stored, ours)

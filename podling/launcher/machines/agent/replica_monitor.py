@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Callable
+from http import HTTPStatus
 
 import aiohttp
 
@@ -15,13 +16,15 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.launcher.addresses import API_PORT
 from podling.launcher.layout import Layout
 from podling.launcher.machines import roster
+from podling.launcher.machines.agent import agent_client
+from podling.launcher.machines.messages import Hello
 from podling.launcher.machines.roster import Machine, Roster
 
 log = logging.getLogger(__name__)
 
 INTERVAL = 1.0
-TIMEOUT = aiohttp.ClientTimeout(total=3.0)
-"""Longer than an election."""
+TIMEOUT = 3.0
+"""Seconds; longer than an election."""
 
 
 class ReplicaMonitor:
@@ -29,7 +32,11 @@ class ReplicaMonitor:
 
     name = "replica-monitor"
 
-    def __init__(self, layout: Layout, session: aiohttp.ClientSession, fatal: OnDeath) -> None:
+    def __init__(
+        self, layout: Layout, uid: str, session: aiohttp.ClientSession, fatal: OnDeath
+    ) -> None:
+        """`uid` is this machine's."""
+        self._uid = uid
         self._layout = layout
         self._session = session
         self._tasks = TaskSet(self.name, fatal)
@@ -74,8 +81,11 @@ class ReplicaMonitor:
 
     async def _probe(self, machine: Machine) -> bool:
         url = f"https://{machine.address}:{API_PORT}{roster.PATH}"
-        with contextlib.suppress(aiohttp.ClientError, TimeoutError, ValueError):
-            async with self._session.get(url, timeout=TIMEOUT, raise_for_status=True) as response:
+        with contextlib.suppress(aiohttp.ClientError, OSError, ValueError):
+            async with self._session.get(url, timeout=aiohttp.ClientTimeout(TIMEOUT)) as response:
+                if response.status == HTTPStatus.UNAUTHORIZED:
+                    await self._check_removed(machine)
+                response.raise_for_status()
                 config_map = await response.json()
             current = Roster.of(config_map)
             # A cluster that was restored from a backup of ours has our authority, too.
@@ -83,3 +93,12 @@ class ReplicaMonitor:
                 self.update(current, config_map["metadata"]["resourceVersion"])
                 return True
         return False
+
+    async def _check_removed(self, replica: Machine) -> None:
+        """A removed machine can no longer read the roster that says so."""
+        hello = await agent_client.call(
+            self._session, replica, "GET /v1/hello", answer=Hello, timeout=TIMEOUT
+        )
+        if hello.removed_from == self.roster.cluster_id:
+            self.roster = self.roster.revoking(self._uid)
+            roster.save(self.roster, self._layout)

@@ -1,6 +1,7 @@
 """How this machine is, and its links to the others; measured when it is asked for."""
 
 import asyncio
+from collections.abc import Set
 from dataclasses import dataclass
 
 import aiohttp
@@ -10,14 +11,16 @@ from podling.aiokit.clock import WallClock
 from podling.launcher import certificates
 from podling.launcher.backups import schedule
 from podling.launcher.cluster_file import AGENT, Cluster
+from podling.launcher.credentials import MACHINE_UID
 from podling.launcher.forking import process_lock
 from podling.launcher.layout import Layout
-from podling.launcher.machines import membership
+from podling.launcher.machines import membership, tunnel_probe
 from podling.launcher.machines.agent import agent_client
 from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
 from podling.launcher.machines.agent.store_members import StoreMembers
 from podling.launcher.machines.messages import Hello, Link, Report
 from podling.launcher.machines.roster import Machine
+from podling.node.network.firewall import VXLAN_PORT
 from podling.node.runtime.shim import protocol
 
 LINK_SECONDS = 2.0
@@ -33,9 +36,18 @@ class Reporter:
     store: StoreMembers | None
     clock: WallClock
 
-    def hello(self) -> Hello:
-        authority = self.layout.certificate("ca").read_text()
-        return Hello(authority, self.clock(), has_store=not self.cluster.etcd_servers)
+    def hello(self, groups: Set[str]) -> Hello:
+        """For a caller whose certificate has these groups."""
+        return Hello(
+            self.layout.certificate("ca").read_text(),
+            self.clock(),
+            has_store=not self.cluster.etcd_servers,
+            has_tunnel=self.cluster.has_private_network,
+            removed_from=self.cluster.cluster_id if self.is_revoked(groups) else 0,
+        )
+
+    def is_revoked(self, groups: Set[str]) -> bool:
+        return any(MACHINE_UID + uid in groups for uid in self.monitor.roster.revoked)
 
     async def report(self, *, with_links: bool) -> Report:
         uid = membership.entry(self.cluster).uid
@@ -57,7 +69,14 @@ class Reporter:
         """Of those that this machine needs to reach there."""
         ports = other.ports(store=self.store is not None)
         reached = await asyncio.gather(*(_is_open(other.address, port) for port in ports))
-        return [port for port, is_open in zip(ports, reached, strict=True) if not is_open]
+        closed = [port for port, is_open in zip(ports, reached, strict=True) if not is_open]
+        if closed or not (
+            self.cluster.has_private_network and self.cluster.nodes and other.has_node
+        ):
+            return closed
+        own = membership.entry(self.cluster).address
+        passes = await tunnel_probe.passes(own, other.address)
+        return [] if passes else [VXLAN_PORT]
 
     async def _link(self, other: Machine) -> Link:
         try:

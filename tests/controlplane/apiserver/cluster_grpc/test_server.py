@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +22,7 @@ from podling.controlplane.apiserver.cluster_grpc.server import (
 from podling.controlplane.apiserver.cluster_grpc.status_codes import STATUS_METADATA
 from podling.controlplane.apiserver.rest.http_server import TlsFiles
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
-from tests.controlplane.apiserver.api import PATIENCE, Api, config_map
+from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api
 from tests.controlplane.apiserver.server import HOST, Certificates
 
 CONFIG_MAP = cluster_pb2.Kind(api_version="v1", kind="ConfigMap")
@@ -302,3 +302,23 @@ async def test_health_and_reflection_are_on(admin: Client) -> None:
     names = {service.name for service in listed.list_services_response.service}
     assert {"podling.cluster.v1.Objects", "podling.cluster.v1.Cluster"} <= names
     reflected.cancel()
+
+
+async def test_a_revoked_certificate_loses_its_watch(certificates: Certificates) -> None:
+    revoked: set[str] = set()
+    config = replace(CONFIG, authentication=replace(CONFIG.authentication, revoked_groups=revoked))
+    tls = TlsFiles(*(str(certificates.path(n)) for n in ("server.crt", "server.key", "ca.crt")))
+    async with running_api(config=config) as api:
+        server = GrpcServer(GrpcServerConfig(f"{HOST}:0", tls, "1.2.3"), api.core, report)
+        await server.start()
+        async with connect(server, certificates, "admin") as channel:
+            client = Client(channel)
+            watch = client.objects.Watch(
+                cluster_pb2.WatchRequest(kind=CONFIG_MAP, namespace="default", bookmarks=True)
+            )
+            assert (await watch.read()).type == WatchEvent.STATE_COMPLETE
+            revoked.add("system:masters")
+            await api.create("/api/v1/namespaces/default/configmaps", config_map("secret"))
+            assert (await refused(watch.read()))[1]["code"] == 401
+            assert (await refused(client.create(config_map("a"))))[1]["code"] == 403
+        await server.stop()

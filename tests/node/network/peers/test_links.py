@@ -31,11 +31,13 @@ CALLER, SERVER = ("127.9.65.7", 1234), ("127.9.66.2", 8080)
 ENDED = (asyncio.IncompleteReadError, OSError)
 
 
-def credentials(folder: Path, node: str, signer: str = "ca") -> NodeCredentials:
+def credentials(
+    folder: Path, node: str, signer: str = "ca", uid: str = "member"
+) -> NodeCredentials:
     files = folder / f"{signer}.crt", folder / f"{signer}.key"
     authority = Authority.load_or_create(signer, *files, system_wall_clock, "")
     made = NodeCredentials(folder / f"{node}.crt", folder / f"{node}.key", folder / "ca.crt")
-    subject = Subject(f"system:node:{node}", ["system:nodes"], [str(OWN.address)])
+    subject = Subject(f"system:node:{node}", ["system:nodes", uid], [str(OWN.address)])
     authority.issue_unless_good(subject, made.certificate, made.key)
     return made
 
@@ -78,7 +80,9 @@ async def server(machine: Namespace, tmp_path: Path) -> AsyncIterator[socket.soc
     """Of a pod on the node."""
     async with MemoryApiServer(system_wall_clock, random_uuid) as api:
         informers = InformerFactory(Client(api, user_agent="test"), Random(0))
-        links = Links(credentials(tmp_path, OWN.name), informers)
+        links = Links(
+            credentials(tmp_path, OWN.name)._replace(revoked_groups={"removed"}), informers
+        )
         await links.start(OWN, lambda _, text: pytest.fail(text))
         links.set_peers([PEER])
         with listen(*SERVER, "TCP") as listener:
@@ -86,12 +90,12 @@ async def server(machine: Namespace, tmp_path: Path) -> AsyncIterator[socket.soc
         await links.stop()
 
 
-@pytest.mark.parametrize(("node", "signer"), [("c", "ca"), ("a", "another-ca")])
+@pytest.mark.parametrize("identity", [("c", "ca"), ("a", "another-ca"), ("a", "ca", "removed")])
 async def test_only_the_node_of_that_address_is_admitted(
-    server: socket.socket, tmp_path: Path, node: str, signer: str
+    server: socket.socket, tmp_path: Path, identity: tuple[str, ...]
 ) -> None:
     with pytest.raises(ENDED):
-        async with calling(credentials(tmp_path, node, signer)):
+        async with calling(credentials(tmp_path, *identity)):
             pass
 
 
@@ -153,3 +157,8 @@ def test_a_node_whose_pod_range_overlaps_is_no_peer() -> None:
     peers, (problem,) = plan_peers(OWN, [twin, PEER])
     assert peers == [PEER]
     assert "overlaps that of b" in problem
+
+
+def test_a_node_cannot_take_the_pod_range_of_an_older_one() -> None:
+    owner = PEER._replace(name="z", created="2026-01-01T00:00:00Z")
+    assert plan_peers(OWN, [PEER._replace(created="2026-01-02T00:00:00Z"), owner])[0] == [owner]
