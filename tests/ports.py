@@ -14,7 +14,8 @@ from pathlib import Path
 
 HOST = "127.0.0.1"
 FIRST, END = 20_000, 65_536
-BLOCK = 250
+BLOCK = 750
+"""Enough for a minute of tests: so long a port stays in TIME_WAIT."""
 EPHEMERAL = Path("/proc/sys/net/ipv4/ip_local_port_range")
 
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import shutil
 import socket
 import subprocess
 import sys
@@ -21,9 +20,9 @@ from tests.e2e.store_members import (
     STOP_SECONDS,
     StoreCluster,
 )
+from tests.etcd_process import etcd_process
 from tests.ports import free_ports
 
-ETCD = shutil.which("etcd")
 KUBECTL = Path(sys.executable).with_name("kubectl")
 
 pytestmark = pytest.mark.e2e
@@ -134,23 +133,8 @@ def a_life_of_objects(server: ApiServerProcess) -> None:
 @pytest.fixture
 def etcd(tmp_path: Path) -> Iterator[str]:
     """The URL of a real etcd."""
-    if ETCD is None:
-        pytest.skip("no etcd in PATH (apt install etcd-server)")
-    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
-    with (tmp_path / "etcd.log").open("wb") as log:
-        process = subprocess.Popen(
-            [
-                ETCD, f"--data-dir={tmp_path / 'etcd'}", f"--listen-client-urls={client}",
-                f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}",
-                f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=default={peer}",
-            ],
-            stdout=log, stderr=log, env=ENVIRONMENT,
-        )  # fmt: skip
-    try:
-        yield client
-    finally:
-        process.kill()
-        process.wait()
+    with etcd_process(tmp_path) as address:
+        yield f"http://{address}"
 
 
 def test_it_stands_on_a_real_etcd(etcd: str, tmp_path: Path) -> None:

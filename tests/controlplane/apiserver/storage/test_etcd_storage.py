@@ -1,10 +1,7 @@
 """The storage over the etcd protocol passes the suite of all stores, against a real etcd."""
 
 import asyncio
-import shutil
 import socket
-import subprocess
-import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 
@@ -19,48 +16,15 @@ from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
 from tests.contract.storage import PATIENCE, StorageContract
 from tests.controlplane.apiserver.api import CONFIG_MAPS, config_map, running_api
+from tests.etcd_process import etcd_process
 from tests.ports import free_ports
-
-ETCD = shutil.which("etcd")
-START_SECONDS = 40.0
 
 
 @pytest.fixture(scope="module")
-def endpoint() -> Iterator[str]:
+def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """An etcd of its own for the tests of this file."""
-    if ETCD is None:
-        pytest.skip("no etcd on this machine (apt install etcd-server)")
-    client, peer = free_ports(2)
-    with tempfile.TemporaryDirectory() as folder:
-        process = subprocess.Popen(
-            [
-                ETCD,
-                f"--data-dir={folder}",
-                f"--listen-client-urls=http://127.0.0.1:{client}",
-                f"--advertise-client-urls=http://127.0.0.1:{client}",
-                f"--listen-peer-urls=http://127.0.0.1:{peer}",
-                f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}",
-                f"--initial-cluster=default=http://127.0.0.1:{peer}",
-            ],
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-        )
-        try:
-            yield f"127.0.0.1:{client}"
-        finally:
-            process.terminate()
-            process.wait()
-
-
-async def answers(storage: EtcdStorage) -> None:
-    """Wait until etcd has elected itself."""
-    async with asyncio.timeout(START_SECONDS):
-        while True:
-            try:
-                await storage.get(b"ready")
-                return
-            except Unavailable:
-                await asyncio.sleep(0.05)
+    with etcd_process(tmp_path_factory.mktemp("etcd")) as address:
+        yield address
 
 
 class TestEtcdStorage(StorageContract):
@@ -68,7 +32,6 @@ class TestEtcdStorage(StorageContract):
     async def storage(self, endpoint: str) -> AsyncIterator[EtcdStorage]:
         storage = EtcdStorage(EtcdConfig([endpoint]))
         await storage.start()
-        await answers(storage)
         yield storage
         everything = await storage.list(b"/contract/", b"/contract0")
         for kv in everything.kvs:
@@ -92,7 +55,6 @@ async def test_a_store_that_is_not_there_is_unavailable() -> None:
 async def test_an_api_server_stands_on_it(endpoint: str) -> None:
     storage = EtcdStorage(EtcdConfig([endpoint]))
     await storage.start()
-    await answers(storage)
     try:
         async with running_api(storage) as api:
             start = (await api.get(CONFIG_MAPS)).json["metadata"]["resourceVersion"]
@@ -115,7 +77,6 @@ async def test_members_that_are_not_there_are_passed_over(endpoint: str) -> None
     dead, gone = (f"127.0.0.1:{port}" for port in free_ports(2))
     storage = EtcdStorage(EtcdConfig([dead, endpoint, gone]))
     await storage.start()
-    await answers(storage)
     try:
         for number in range(4):
             key = b"/failover/%d" % number

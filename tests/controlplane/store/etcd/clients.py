@@ -1,8 +1,6 @@
 """gRPC clients of an etcd API, ours or a real etcd's, and a real etcd to ask."""
 
 import asyncio
-import shutil
-import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -14,14 +12,10 @@ import pytest
 
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
 from tests.controlplane.store.members import PATIENCE
-from tests.ports import free_ports
-
-ETCD = shutil.which("etcd")
+from tests.etcd_process import etcd_process
 
 #: As etcd's own client: what a server may answer is not bounded.
 OPTIONS = [("grpc.max_receive_message_length", -1)]
-
-needs_etcd = pytest.mark.skipif(ETCD is None, reason="no etcd in PATH (apt install etcd-server)")
 
 
 class Client:
@@ -95,28 +89,6 @@ def anonymous(answer: Any) -> Any:
 @asynccontextmanager
 async def real_etcd(folder: Path, *flags: str) -> AsyncIterator[grpc.aio.Channel]:
     """A real etcd of one member, empty."""
-    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
-    with (folder / "etcd.log").open("wb") as log:
-        process = subprocess.Popen(  # noqa: ASYNC220 - spawning takes a millisecond
-            [
-                str(ETCD), "--data-dir", folder / "etcd", "--listen-client-urls", client,
-                "--advertise-client-urls", client, "--listen-peer-urls", peer,
-                "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}",
-                "--heartbeat-interval=20", "--election-timeout=200", "--bcrypt-cost=4",
-                *flags,
-            ],
-            stdout=log, stderr=log,
-        )  # fmt: skip
-    try:
-        # The library waits a second between attempts to connect by default.
-        address = client.removeprefix("http://")
-        options = [*OPTIONS, ("grpc.initial_reconnect_backoff_ms", 50)]
-        async with grpc.aio.insecure_channel(address, options=options) as channel:
-            async with asyncio.timeout(PATIENCE):
-                await rpc_pb2_grpc.KVStub(channel).Range(
-                    rpc_pb2.RangeRequest(key=b"up"), wait_for_ready=True
-                )
+    with etcd_process(folder, *flags) as address:
+        async with grpc.aio.insecure_channel(address, options=OPTIONS) as channel:
             yield channel
-    finally:
-        process.kill()
-        process.wait()

@@ -6,8 +6,9 @@ from pathlib import Path
 import grpc.aio
 import pytest
 
-from tests.controlplane.store.etcd.clients import OPTIONS, Client, needs_etcd, real_etcd
+from tests.controlplane.store.etcd.clients import OPTIONS, Client, real_etcd
 from tests.controlplane.store.members import Members
+from tests.etcd_process import needs_etcd
 
 
 @pytest.fixture(params=["podling", pytest.param("etcd", marks=needs_etcd)])

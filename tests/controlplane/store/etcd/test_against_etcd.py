@@ -21,8 +21,9 @@ from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.etcd import messages
 from podling.controlplane.store.machine import commands, ranges, transactions
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
-from tests.controlplane.store.etcd.clients import anonymous, needs_etcd, real_etcd
+from tests.controlplane.store.etcd.clients import anonymous, real_etcd
 from tests.controlplane.store.members import PATIENCE
+from tests.etcd_process import needs_etcd
 
 KEYS = [b"a", b"b", b"bb", b"c", b"d"]
 ENDS = [b"", b"", b"\0", b"b", b"c", b"e", b"a"]

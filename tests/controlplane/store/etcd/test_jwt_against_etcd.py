@@ -13,9 +13,10 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store.jwt_signer import JwtSigner
-from tests.controlplane.store.etcd.clients import OPTIONS, Client, Watch, needs_etcd, real_etcd
+from tests.controlplane.store.etcd.clients import OPTIONS, Client, Watch, real_etcd
 from tests.controlplane.store.etcd.test_auth_against_etcd import READWRITE, Users
 from tests.controlplane.store.members import Members
+from tests.etcd_process import needs_etcd
 
 
 @cache

@@ -14,10 +14,10 @@ from tests.controlplane.store.etcd.clients import (
     OPTIONS,
     Client,
     anonymous,
-    needs_etcd,
     real_etcd,
 )
 from tests.controlplane.store.members import PATIENCE, Members
+from tests.etcd_process import needs_etcd
 
 pytestmark = needs_etcd
 
