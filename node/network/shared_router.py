@@ -5,7 +5,6 @@ and later ones copy them from a process that still runs (pidfd_getfd(2)).
 """
 
 import contextlib
-import ctypes
 import errno
 import fcntl
 import os
@@ -13,11 +12,11 @@ import socket
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from podling.aiokit.pidfds import copy_descriptor
 from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.kernel.rtnetlink import RouteSocket
 from podling.node.network.router import Router, link_name
 
-_PIDFD_GETFD = 438
 _ALIAS_MAX = 200
 
 
@@ -83,15 +82,11 @@ def _from_holders(network: IPv4Network, folder: Path) -> Router | None:
 
 def _copy_descriptors(note: Path) -> list[int]:
     """Raises OSError if the process has ended or closed them, or the pid is another's now."""
-    libc, copies = ctypes.CDLL(None, use_errno=True), []
-    with contextlib.ExitStack() as always, contextlib.ExitStack() as undo:
-        process = os.pidfd_open(int(note.name))
-        always.callback(os.close, process)
+    copies = []
+    with contextlib.ExitStack() as undo:
         for line in note.read_text().splitlines():
             descriptor, inode = map(int, line.split())
-            copy = libc.syscall(_PIDFD_GETFD, process, descriptor, 0)
-            if copy < 0:
-                raise OSError(ctypes.get_errno(), "cannot copy a descriptor (pidfd_getfd)")
+            copy = copy_descriptor(int(note.name), descriptor)
             undo.callback(os.close, copy)
             if os.fstat(copy).st_ino != inode:
                 raise OSError(errno.EBADF, "the descriptor is another one")

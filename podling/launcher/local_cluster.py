@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from podling.aiokit.file_trees import remove_tree
+from podling.aiokit.pidfds import copy_descriptor
 from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
@@ -31,7 +32,6 @@ from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFI
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import (
-    fd_passing,
     fork_client,
     process_lock,
     process_logs,
@@ -289,7 +289,8 @@ class LocalCluster:
         for name in cluster.api_processes:
             holder = process_lock.holder(self.layout.lock(name))
             if holder is not None and holder.listener is not None:
-                return fd_passing.take_socket(holder.pid, holder.listener)
+                with contextlib.suppress(OSError):
+                    return socket.socket(fileno=copy_descriptor(holder.pid, holder.listener))
         return None
 
     def _start_missing(self, cluster: Cluster, started: dict[str, StartedProcess]) -> None:

@@ -8,6 +8,7 @@ import errno
 import functools
 import json
 import os
+import tempfile
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -125,7 +126,7 @@ def _compile(text: str) -> str:
         for rule in profile.get("syscalls") or ():
             if (action := _action(rule["action"], rule.get("errnoRet"))) != default:
                 _add_rule(context, action, rule)
-        with open(os.memfd_create("seccomp"), "rb", buffering=0) as file:
+        with tempfile.TemporaryFile(buffering=0) as file:
             _check(library.seccomp_export_bpf(context, file.fileno()), "export")
             file.seek(0)
             return file.readall().hex()

@@ -53,7 +53,6 @@ _OPEN_TREE = 428  # the same number on every architecture, as all calls since 42
 _MOVE_MOUNT = 429
 _CLOSE_RANGE = 436
 _MOUNT_SETATTR = 442
-_PIDFD_GETFD = 438
 _PROCESS_VM_READV = {"x86_64": 310, "aarch64": 270}.get(os.uname().machine, -1)
 _PROCESS_VM_WRITEV = _PROCESS_VM_READV + 1
 _CLONE = {"x86_64": 56, "aarch64": 220, "riscv64": 220}.get(os.uname().machine, -1)
@@ -251,11 +250,6 @@ def pivot_root(new_root: str) -> None:
     _check(_libc.syscall(number, b".", b"."), "pivot_root", new_root)
     detach(".")
     os.chdir("/")
-
-
-def get_descriptor(process: int, descriptor: int) -> int:
-    """A copy of another process's descriptor; `process` is a pidfd."""
-    return syscall(_PIDFD_GETFD, process, descriptor, 0)
 
 
 def read_memory(pid: int, address: int, length: int) -> bytes:

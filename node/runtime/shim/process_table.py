@@ -14,6 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
+
 _SIGTIMEDWAIT = b"128 " if os.uname().machine == "x86_64" else b"137 "
 _OCTAL = re.compile(r"\\([0-7]{3})")
 
@@ -181,7 +183,7 @@ def kill_all(victims: Iterable[Stat]) -> list[int]:
     fds: list[int] = []
     for victim in victims:
         try:
-            fd = os.pidfd_open(victim.pid)
+            fd = pidfd_open(victim.pid)
         except OSError:
             continue
         # The descriptor pins the process: if the start time is right now, it is the right one.
@@ -195,7 +197,7 @@ def kill_all(victims: Iterable[Stat]) -> list[int]:
 
 def _kill(fd: int) -> bool:
     try:
-        signal.pidfd_send_signal(fd, signal.SIGKILL)
+        pidfd_send_signal(fd, signal.SIGKILL)
     except OSError:
         return False
     return True

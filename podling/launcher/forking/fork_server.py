@@ -37,6 +37,7 @@ from typing import Any, Protocol
 from setproctitle import setproctitle
 
 from podling.aiokit import logs
+from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.lent_listeners import ApiListener, LentListeners
@@ -139,7 +140,7 @@ class ForkServer:
             holder = process_lock.holder(path)
             if holder is not None and holder.pid != os.getpid():
                 with contextlib.suppress(OSError):  # it has just ended
-                    self._adopted[os.pidfd_open(holder.pid)] = (path.stem, holder)
+                    self._adopted[pidfd_open(holder.pid)] = (path.stem, holder)
 
     def _adopted_ended(self, descriptor: int) -> None:
         name, holder = self._adopted.pop(descriptor)
@@ -152,7 +153,7 @@ class ForkServer:
             os.kill(pid, signal.SIGKILL)
         for descriptor in self._adopted:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(descriptor, signal.SIGKILL)
+                pidfd_send_signal(descriptor, signal.SIGKILL)
         for pid, name in self._children.items():
             os.waitpid(pid, 0)
             self._processes.ended(name)

@@ -14,6 +14,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit import logs
+from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.launcher.layout import Layout
 from podling.launcher.programs.shim_process import node_files
 from podling.node.network import shared_router
@@ -58,14 +59,14 @@ def run(options: RuntimeOptions) -> int:
             raise OSError(errno.EBUSY, "another runtime uses it", str(options.state)) from None
         router = options.router()
         adopted = _listening_process(SHIM_SOCKET)
-        shim = os.pidfd_open(adopted or _start_shim(options))
+        shim = pidfd_open(adopted or _start_shim(options))
         code: int = 1
         try:
             code = importlib.import_module(SERVER).run(options, router, shim)
         finally:
             if not (adopted and code):  # A failed start must not cost running containers.
                 with contextlib.suppress(ProcessLookupError):
-                    signal.pidfd_send_signal(shim, signal.SIGTERM)
+                    pidfd_send_signal(shim, signal.SIGTERM)
                 select.select([shim], [], [])
                 leftovers.kill_leftovers(options.state / "shim")
     return code

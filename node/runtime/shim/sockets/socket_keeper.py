@@ -17,6 +17,7 @@ from ipaddress import IPv4Address
 
 from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES
 from podling.aiokit.low_ports import actual_port
+from podling.aiokit.pidfds import copy_descriptor
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.sockets import pod_addresses, seccomp
 from podling.node.runtime.shim.sockets.pod_addresses import Address
@@ -178,11 +179,7 @@ def _translated(address: Address) -> Address:
 
 def _duplicate(call: Call) -> socket.socket:
     """The socket that the call is about."""
-    process = os.pidfd_open(process_table.process_of(call.pid))
-    try:
-        descriptor = linux.get_descriptor(process, call.descriptor)
-    finally:
-        os.close(process)
+    descriptor = copy_descriptor(process_table.process_of(call.pid), call.descriptor)
     try:
         return socket.socket(fileno=descriptor)
     except OSError:  # It is not a socket.
