@@ -102,7 +102,7 @@ class Watch(asyncio.Protocol):
         self._last = b""
         self._transport = asyncio.Transport()
         self.seen = asyncio.get_running_loop().create_future()
-        """Done when as many events as `expect` was told have come."""
+        """Done when as many events as `expect` was given have come."""
 
     def expect(self, events: int) -> None:
         self._wanted = events

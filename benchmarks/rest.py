@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What a cluster without pods costs while nobody asks it for anything: memory and CPU.
+"""What a cluster without pods costs at rest: memory and CPU.
 
     benchmarks/rest.py [--runs 3] [--seconds 20] [--settle 5]
 

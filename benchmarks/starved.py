@@ -83,7 +83,7 @@ def write(members: Members, writer: int, seen: Seen, until: float) -> None:
 
 
 def watch(members: Members, seen: Seen, until: float) -> None:
-    """Note terms, and times in which nobody leads."""
+    """Note terms, and times without a leader."""
     channels = [grpc.insecure_channel(endpoint) for endpoint in members.endpoints]
     stubs = [rpc_pb2_grpc.MaintenanceStub(channel) for channel in channels]
     first = newest = 0
@@ -138,7 +138,7 @@ def main() -> None:
     ):
         for members in clusters.values():
             members.leader()
-            # Whoever starts among the others takes a minute, and is no part of this.
+            # A process that starts among the others takes a minute, and is no part of this.
             for endpoint in members.endpoints:
                 revision(endpoint)
         with starved(options.spinning):

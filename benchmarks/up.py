@@ -34,7 +34,7 @@ class Stopwatch:
         """A warm fork server is found only from the same `surroundings`."""
         self._command = [str(Path(sys.executable).with_name("podling")), "--dir", str(folder)]
         self._environment = os.environ | {"LC_BENCHMARK": surroundings}
-        # Set in some images; it would have every command compiled anew each time.
+        # Set in some images; it would have every command compiled again each time.
         self._environment.pop("PYTHONDONTWRITEBYTECODE", None)
 
     def __call__(self, *arguments: str) -> float:

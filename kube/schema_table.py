@@ -43,7 +43,7 @@ class Form(IntEnum):
     """Base64."""
     NUMBER = 12
     FREE = 13
-    """An object whose fields nobody knows, such as a RawExtension."""
+    """An object of unknown fields, such as a RawExtension."""
     ANY = 14
 
 
@@ -81,7 +81,7 @@ class Field:
     default: Any = None
     """What a key of a list's items means where it is left out."""
     always: bool = False
-    """Go's objects have this struct, list or map even where it is empty, so that nobody comes to
+    """Go's objects have this struct, list or map even where it is empty, so that no one comes to
     own it by filling it."""
     patch_strategies: frozenset[str] = frozenset()
     """`merge`, `replace`, `retainKeys`."""
@@ -96,7 +96,7 @@ class Type:
     fields: Mapping[str, Field]
     required: tuple[str, ...]
     map_type: str = ""
-    """`atomic` if nobody owns a part of such an object."""
+    """`atomic` if no manager owns a part of such an object."""
     omitempty: frozenset[str] = frozenset()
     """Fields that Go's objects do not have where they are empty, zero or false."""
     preserve_unknown_fields: bool = False
@@ -140,7 +140,7 @@ def find(name: str) -> Type:
 
 
 def finder(types: Mapping[str, AnyOpenApi]) -> Find:
-    """`find` for whoever knows these types besides the built-in ones."""
+    """`find`, over these types besides the built-in ones."""
     known = {**openapi_types(), **types}
     return cache(lambda name: _type(known, name) if name in types else find(name))
 

@@ -238,7 +238,7 @@ VERBS = {"post": "create", "put": "update"}
 def kinds_table() -> dict[str, Any]:
     """`apps/v1 Deployment` -> where it is found and what may be done with it.
 
-    Stable versions only: kube-apiserver does not serve the others unless it is told to.
+    Stable versions only: kube-apiserver does not serve the others by default.
     """
     table: dict[str, Any] = {}
     subresources: dict[str, dict[str, list[Any]]] = {}

@@ -1,6 +1,6 @@
 """Writes what all containers of a node say to one file: `namespace/pod/container time stream text`.
 
-It remembers nothing: when it is started again, it begins the file anew.
+It remembers nothing: when it is started again, it truncates the file.
 """
 
 import sys

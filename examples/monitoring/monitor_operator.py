@@ -13,7 +13,7 @@ import kopf
 
 FOLDER = Path(os.environ["TARGETS"])
 
-# What an endpoint of a ServiceMonitor may say, and the label by which Prometheus is told.
+# What an endpoint of a ServiceMonitor may say, and the Prometheus label that carries it.
 SETTINGS = {
     "path": "__metrics_path__",
     "scheme": "__scheme__",

@@ -81,13 +81,13 @@ def _named(requests: ResourceList, limits: ResourceList) -> ResourceList:
 
 
 def _is_foreign(resource: str) -> bool:
-    """Whether it is somebody else's, such as `example.com/device`, or devices of a class."""
+    """Whether it is an extended resource, such as `example.com/device`, or devices of a class."""
     is_native = "/" not in resource or "kubernetes.io/" in resource
     return not is_native or resource.startswith(_DEVICE_CLASS)
 
 
 def _has_ended(pod: Object, now: float) -> bool:
-    """It has, or its node is gone and will not tell: nobody pays for that."""
+    """It has, or its node is gone and cannot report it: such a pod is not charged."""
     if (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
         return True
     if not meta.is_deleting(pod):

@@ -74,7 +74,7 @@ def apiserver(**values: Any) -> None:
             **{each.name: values.pop(each.name) for each in fields(AuthenticationFlags)}
         )
         checked = settings(ApiServerFlags(**values, authentication=authentication))
-        # What goes wrong with a connection is told by us, once, and not at every attempt.
+        # What goes wrong with a connection is logged by us, once, and not at every attempt.
         os.environ.setdefault("GRPC_VERBOSITY", "NONE")
         sys.exit(importlib.import_module(PROCESS).run(checked))
     except LauncherError as error:

@@ -1,7 +1,7 @@
 """`podling server` and `podling node`: one process of a cluster, in the foreground.
 
 `podling up` forks the same processes from its fork server, which is quicker and gives replicas a
-shared listener. These commands are for whoever watches over processes in another way.
+shared listener. These commands are for other process supervisors.
 """
 
 import os

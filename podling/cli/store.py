@@ -1,6 +1,6 @@
 """`podling store`: one member of the store, alone, with etcd's flags; and commands for its files.
 
-The flags are checked before anything heavy is imported, so that a mistake is told at once.
+The flags are checked before anything heavy is imported, so that a mistake is reported at once.
 """
 
 import importlib
@@ -147,7 +147,7 @@ def _run(context: click.Context, /, config_file: str, **values: Any) -> None:
             given = _given(context, values)
             _warn_of_strange_variables(values)
             checked = settings(StoreFlags(**values), given)
-        # What goes wrong with a connection is told by us, once, and not at every attempt.
+        # What goes wrong with a connection is logged by us, once, and not at every attempt.
         os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
         sys.exit(importlib.import_module(PROCESS).run(checked))
     except LauncherError as error:

@@ -36,7 +36,7 @@ EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 @contextmanager
 def _told() -> Iterator[None]:
-    """What cannot be done is told in a line."""
+    """What cannot be done is reported in one line."""
     try:
         yield
     except (OfflineError, DataDirectoryError, LauncherError) as error:

@@ -51,7 +51,7 @@ class ApiProbe:
             return ask.request(method, address, port, path, body)
 
     def asking(self, timeout: float) -> "Asking":
-        """For several questions, each to be answered in `timeout` seconds."""
+        """For several requests, each to be answered in `timeout` seconds."""
         return Asking(self.tls, timeout, self.source)
 
     def get_json(self, address: str, port: int, path: str, timeout: float) -> Any:
@@ -59,7 +59,7 @@ class ApiProbe:
 
 
 class Asking:
-    """Asks the same servers again and again, over connections that it keeps.
+    """Sends requests over keep-alive connections.
 
     A TLS handshake costs either side a millisecond of CPU; of that, a cluster that is starting and
     is asked every few milliseconds whether it has started has none to spare.
@@ -95,7 +95,7 @@ class Asking:
             response = connection.getresponse()
             answer = response.read()
         except (OSError, http.client.HTTPException) as error:
-            connection.close()  # the next question opens it anew
+            connection.close()  # the next request reconnects
             raise ProbeError(f"{address}:{port} does not answer: {error}") from error
         if response.status not in (http.HTTPStatus.OK, http.HTTPStatus.CREATED):
             status, message = response.status, _message(answer)

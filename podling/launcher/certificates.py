@@ -63,7 +63,7 @@ class Authority:
 
     @classmethod
     def of_secret(cls, name: str, secret: bytes, clock: WallClock) -> "Authority":
-        """The authority that all have who know `secret`, and nobody else."""
+        """The authority derived from `secret`."""
         # 64 random-looking bytes modulo the order of the curve are as good as a drawn number.
         drawn = int.from_bytes(hashlib.sha512(b"podling authority\0" + secret).digest(), "big")
         number = drawn % (P256_ORDER - 1) + 1

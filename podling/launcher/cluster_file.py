@@ -32,7 +32,7 @@ NETWORK_PREFIX_MAX = 24
 PORT_MAX = 0xFFFF
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """Every process reads the file when it starts; the one in C is ten times as quick."""
-REMEDY = "restore it, or start anew with: podling down --purge"
+REMEDY = "restore it, or start over with: podling down --purge"
 
 
 class ClusterFileError(LauncherError):

@@ -65,7 +65,7 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
 
 def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
     """The cluster's, made if there is none. Raises CredentialsError."""
-    remedy = "start anew with: podling down --purge"
+    remedy = "start over with: podling down --purge"
     found = Authority.load_or_create(
         "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, remedy
     )

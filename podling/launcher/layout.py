@@ -30,7 +30,7 @@ SOCKET_PATH_MAX = 107
 PROCESS_NAME_MAX = 24
 FOLDERS = ("pki", "data", "logs", "run")
 ADMIN = "admin"
-"""The identity of whoever may do everything."""
+"""The administrator's identity."""
 ETCD_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
 """In `pki`, each if the etcd of `--etcd-servers` needs it."""
 OPEN_FILES = "/proc/self/fd"

@@ -71,7 +71,7 @@ class StartedProcess:
 
 
 class LocalCluster:
-    """The cluster whose files are in `layout`; `say` is told what is being done."""
+    """The cluster whose files are in `layout`; progress is reported to `say`."""
 
     def __init__(self, layout: Layout, rng: random.Random, say: Callable[[str], None]) -> None:
         self.layout = layout
@@ -102,8 +102,8 @@ class LocalCluster:
         `timeout`, in seconds, is for all of it; what was started by then goes on, and may be waited
         for by another `up`.
 
-        `tether` is the read end of a pipe: when its last write end is closed, because whoever
-        holds it ended in whatever way, the whole cluster is killed and its folder removed.
+        `tether` is the read end of a pipe: when its last write end is closed, because its
+        holder ended in whatever way, the whole cluster is killed and its folder removed.
         """
         deadline = Deadline(timeout)
         path = spec.scheduler_config
@@ -273,7 +273,7 @@ class LocalCluster:
             self._fork_server = None
 
     def _find_listener(self, cluster: Cluster) -> socket.socket:
-        """Bound anew, or from a replica that has it; both take a moment after a kill."""
+        """Bound again, or from a replica that has it; both take a moment after a kill."""
 
         def find() -> socket.socket | None:
             with contextlib.suppress(addresses.AddressError):
@@ -371,7 +371,7 @@ class LocalCluster:
             )
 
     def stop(self, names: Sequence[str]) -> None:
-        """SIGTERM, then SIGKILL for whoever is still there."""
+        """SIGTERM, then SIGKILL for those still running."""
         for number, patience in (
             (signal.SIGTERM, TERM_SECONDS),
             (signal.SIGKILL, KILL_SECONDS),
@@ -391,7 +391,7 @@ class LocalCluster:
         raise ClusterError(f"some of {', '.join(names)} do not end, even when killed")
 
     def _sweep(self) -> None:
-        """End what pods of a shim that was killed left behind, where nobody else did."""
+        """End what pods of a shim that was killed left behind."""
         for state in (self.layout.root / "data").glob("*/shim"):
             try:
                 leftovers.kill_leftovers(state)
@@ -416,7 +416,7 @@ class LocalCluster:
         remove_tree(removed)
         (root / "run").rename(removed)
         remove_tree(removed)
-        with contextlib.suppress(OSError):  # it may hold files of somebody else's
+        with contextlib.suppress(OSError):  # it may hold the user's own files
             root.rmdir()
 
 

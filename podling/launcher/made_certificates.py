@@ -1,4 +1,4 @@
-"""Certificates that a member of the store makes for itself, where it is told to.
+"""Certificates that a member of the store makes for itself, if so configured.
 
     DIR/tls/client-ca.crt     --auto-tls: an authority of this member's own, for clients to trust
     DIR/tls/client.crt .key   what it signed for this member

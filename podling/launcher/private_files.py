@@ -1,6 +1,6 @@
 """Files that only their owner may read, and that several processes may write at once.
 
-`write_private` replaces a file in one step, so readers need no lock. Whoever writes what depends on
+`write_private` replaces a file in one step, so readers need no lock. A writer of what depends on
 what was there before reads and writes it within `locked`.
 """
 

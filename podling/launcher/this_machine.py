@@ -22,7 +22,7 @@ from podling.launcher.waiting import wait_for
 from podling.node.kubelet.volumes import node_mounts
 
 BUSY = "launcher"
-"""The lock of `up` and `down`: whoever changes what runs holds it."""
+"""The lock of `up` and `down`: held while processes are started or stopped."""
 STOP_SECONDS = 30.0
 
 

@@ -25,7 +25,7 @@ Ts = TypeVarTuple("Ts")
 STALL = 200_000
 """Callbacks without any time passing after which a simulation is said to be stuck."""
 
-#: Told of what was raised where nobody catches it: the process, and what happened.
+#: Called for an uncaught exception: the process, and what happened.
 OnError = Callable[[str, BaseException | None, str], None]
 
 
@@ -60,7 +60,7 @@ class VirtualTime:
     def run_until(
         self, done: Callable[[], bool], after_each: "Callable[[VirtualLoop], None]"
     ) -> None:
-        """Run until `done`, which is asked after each callback; `after_each` is told whose it was.
+        """Run until `done`, which is asked after each callback; `after_each` is given its process.
 
         Raises Stuck, and whatever the two raise.
         """

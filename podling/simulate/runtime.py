@@ -7,7 +7,7 @@
     runtime.say("web", "app", "hello")       a line in its log
     runtime.refuse("CreateContainer", grpc.StatusCode.INTERNAL, "disk full")
 
-A container runs until it is told to exit. StopContainer ends it at once with 143 or, if it is named
+A container runs until `exit` is called. StopContainer ends it at once with 143 or, if it is named
 `stubborn`, with 137 when the grace period is over. What a kubelet needs of a runtime is promised
 here as by the real one, and one contract suite holds both to it.
 """
@@ -120,10 +120,10 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             if container.status.state == cri.CONTAINER_RUNNING
         )
 
-    def exit(self, pod: str, name: str, code: int = 0, *, told: bool = True) -> None:
-        """The newest container of that name ends by itself; not `told`: its event is late."""
+    def exit(self, pod: str, name: str, code: int = 0, *, notify: bool = True) -> None:
+        """The newest container of that name ends by itself; without `notify` its event is late."""
         container = self.container(pod, name)
-        self._end(self._sandbox_of(container.id), container, code, told=told)
+        self._end(self._sandbox_of(container.id), container, code, notify=notify)
 
     def say(self, pod: str, name: str, text: str) -> None:
         """The container writes a line to its standard output."""
@@ -418,7 +418,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         self._tell(sandbox, sandbox.id, cri.CONTAINER_STOPPED_EVENT)
 
     def _end(
-        self, sandbox: MemorySandbox, container: MemoryContainer, code: int, *, told: bool = True
+        self, sandbox: MemorySandbox, container: MemoryContainer, code: int, *, notify: bool = True
     ) -> None:
         if container.status.state != cri.CONTAINER_RUNNING:
             return
@@ -427,7 +427,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         container.status.exit_code = code
         container.status.reason = "Error" if code else "Completed"
         container.ended.set()
-        if told:
+        if notify:
             self._tell(sandbox, container.id, cri.CONTAINER_STOPPED_EVENT)
 
     def _tell(

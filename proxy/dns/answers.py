@@ -93,7 +93,7 @@ def _service(name: str, type_: str, found: ServiceRecords | None) -> Answer:
     if found is None:
         return NXDOMAIN
     if not found.cluster_ips and not found.endpoints:
-        return NXDOMAIN  # headless, and nobody is ready
+        return NXDOMAIN  # headless, and no endpoint is ready
     addresses = found.cluster_ips or tuple(endpoint.address for endpoint in found.endpoints)
     return _typed(name, type_, "A", list(addresses))
 

@@ -122,7 +122,7 @@ class DnsServer:
         return wire.encode(query, found, self._config.domain, size_max)
 
     def _current_zone(self) -> records.Zone | None:
-        """The zone, built anew after a change; None while the Services are not known yet."""
+        """The zone, rebuilt after a change; None while the Services are not known yet."""
         synced = self._services.synced and self._slices.synced
         if self._zone is None and synced:
             self._zone = records.build(
@@ -165,7 +165,7 @@ class DnsServer:
                     writer.write(len(answered).to_bytes(2) + answered)
                     await writer.drain()
         except (NotAQuery, TimeoutError, OSError, asyncio.IncompleteReadError):
-            pass  # whoever is silent, gone or talks nonsense is hung up on
+            pass  # a silent, closed or malformed connection is dropped
         finally:
             self._streams.discard(writer)
             writer.close()

@@ -143,8 +143,8 @@ class NamespaceController:
         listed = plan_conditions(namespace, remaining, map(str, failures), now)
         if listed == status.get("conditions"):
             return
-        told = {**status, "phase": "Terminating", "conditions": listed}
-        await self._client.update(kinds.NAMESPACE, {**namespace, "status": told}, "status")
+        updated = {**status, "phase": "Terminating", "conditions": listed}
+        await self._client.update(kinds.NAMESPACE, {**namespace, "status": updated}, "status")
 
     async def _finalize(self, namespace: Object) -> None:
         left = [one for one in namespace["spec"]["finalizers"] if one != FINALIZER]

@@ -1,7 +1,7 @@
 """Keeps `status.used` of ResourceQuotas: the API servers only ever add to it.
 
 An API server writes an object and what it adds to quotas in one transaction. So a sum of what there
-is after the quota was read is right as long as nobody has written to the quota since.
+is after the quota was read is right as long as no one has written to the quota since.
 Source: the page "Resource Quotas", pkg/controller/resourcequota.
 """
 

@@ -1,6 +1,6 @@
 """What a cluster needs of the place where its nodes run (upstream: the cloud provider interface).
 
-A provider is handed to the controllers by whoever starts them; `podling.launcher.this_machine` is
+A provider is handed to the controllers by their caller; `podling.launcher.this_machine` is
 the one of a cluster on one machine.
 """
 

@@ -1,6 +1,6 @@
 """Binds PersistentVolumeClaims to PersistentVolumes.
 
-The volume is written first: whoever dies in between leaves a volume that names its claim, and the
+The volume is written first: a crash in between leaves a volume that names its claim, and the
 next look at the claim finishes the binding. `volume_claims` decides, `volume_reclaim` looks after
 volumes, and an annotation tells a provisioner that it has to make one.
 """
@@ -134,7 +134,7 @@ class ClaimBindingController(Controller):
 
 
 def _bound_status(claim: Object, volume: Object) -> Object:
-    """The capacity is taken over once: from then on it is for whoever resizes the volume."""
+    """The capacity is taken over once: from then on it belongs to the resizer."""
     status = claim.get("status") or {}
     taken: dict[str, Any] = {"accessModes": volume["spec"]["accessModes"], "phase": "Bound"}
     if status.get("phase") != "Bound":

@@ -29,7 +29,7 @@ class TakeDefaultClass:
 
 @dataclass(frozen=True, slots=True)
 class Provision:
-    """Somebody has to make a volume: the provisioner of the class."""
+    """The provisioner of the class has to create a volume."""
 
     provisioner: str
 

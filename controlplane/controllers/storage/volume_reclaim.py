@@ -1,6 +1,6 @@
 """The phase of PersistentVolumes, and what follows when their claim is gone.
 
-    Available --claimed--> Bound --claim deleted--> Released --> Delete: whoever made it removes it
+    Available --claimed--> Bound --claim deleted--> Released --> Delete: its provisioner removes it
                                                              --> Retain: it stays as it is
 
 Source: kube-controller-manager's `syncVolume`; reasons and texts are upstream's.
@@ -112,5 +112,5 @@ class VolumeReclaimController(Controller):
 
 
 def _has_provisioner(volume: Object) -> bool:
-    """Whether somebody else deletes the volume: who made it, or the operator of its driver."""
+    """Whether it is deleted externally: by its provisioner, or the operator of its driver."""
     return volumes.PROVISIONED_BY in meta.annotations(volume) or "csi" in volume["spec"]

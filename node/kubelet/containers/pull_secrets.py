@@ -42,4 +42,4 @@ def _auths(secret: Reference, sources: Sources) -> Any:
             return json.loads(data[".dockerconfigjson"])["auths"]
         return json.loads(data.get(".dockercfg", b"{}"))
     except (MissingReferenceError, ValueError, KeyError, TypeError):
-        return {}  # The registry will say that nobody logged in.
+        return {}  # The registry will ask for credentials.

@@ -97,7 +97,7 @@ class ObjectSource:
         return objects
 
     def leave(self, objects: "PodObjects") -> None:
-        """Nobody wants to hear of changes of `objects` any more."""
+        """Unsubscribe from changes of `objects`."""
         for key in objects.keys:
             followed = self._followed.get(key)
             if followed is not None and objects in followed.users:

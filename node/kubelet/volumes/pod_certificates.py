@@ -1,6 +1,6 @@
 """The certificates that a pod's volumes show: requested for the pod alone, renewed before they end.
 
-Whoever watches the requests for the signer issues them; this node only waits for the answer.
+The signer's controller issues them; this node only waits for the answer.
 """
 
 import asyncio

@@ -39,7 +39,7 @@ LEASE_RENEWALS = 4
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
-    """Run the agent of node `name` until it is told to stop; pods are left running."""
+    """Run the agent of node `name` until shutdown; pods are left running."""
     return components.run_process(_serve(layout, cluster, cluster.node(name)))
 
 

@@ -73,7 +73,7 @@ has_message(kinds.POD.api_version, kinds.POD.kind)
 
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
-    """Run the replica until it is told to stop; `listener` is the shared API listener."""
+    """Run the replica until shutdown; `listener` is the shared API listener."""
     return components.run_process(_serve(layout, cluster, name, listener))
 
 

@@ -11,7 +11,7 @@ from podling.node.runtime.shim.main import ShimConfig, run_shim
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
-    """Run the shim called `name` until it is told to stop."""
+    """Run the shim called `name` until shutdown."""
     node = cluster.node(name.removesuffix(SHIM_SUFFIX))
     config = ShimConfig(
         state_dir=layout.shim_state(node.name),

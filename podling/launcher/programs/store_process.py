@@ -45,7 +45,7 @@ class LostData(LauncherError):
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
-    """Run the store called `name` until it is told to stop. Raises LostData."""
+    """Run the store called `name` until shutdown. Raises LostData."""
     replica = cluster.replica(name.removesuffix(STORE_SUFFIX))
     if cluster.established:
         _check_log(layout.data(replica.name))
@@ -57,7 +57,7 @@ def _check_log(data: Path) -> None:
     if not any((data / "wal").glob("*.wal")):
         raise LostData(
             f"the log in {data / 'wal'} is gone. Started without it, this replica could undo what "
-            f"it acknowledged: restore {data} from a copy, or start anew with: podling down --purge"
+            f"it acknowledged: restore {data} from a copy, or start over with: podling down --purge"
         )
 
 

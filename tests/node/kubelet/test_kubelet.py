@@ -64,7 +64,7 @@ async def test_an_end_is_told_before_readiness_though_no_event_came(idle_node: N
         async for event in events:
             seen.append(condition(event.object, "Ready"))
             if phase_is("Running")(event.object):
-                idle_node.runtime.exit("web", "app", code=1, told=False)
+                idle_node.runtime.exit("web", "app", code=1, notify=False)
             if phase_is("Failed")(event.object):
                 break
     assert "True" not in seen
