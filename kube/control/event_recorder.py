@@ -40,8 +40,20 @@ FLUSH_DEADLINE: Final = 2.0
 class EventRecorder:
     """A component; Events may be recorded before it is started."""
 
-    def __init__(self, client: Client, component: str, clock: WallClock, *, host: str = "") -> None:
-        """`component` is the reporting source (`kubelet`), `host` its node."""
+    def __init__(
+        self,
+        client: Client,
+        component: str,
+        clock: WallClock,
+        *,
+        host: str = "",
+        delay: float = 0.0,
+    ) -> None:
+        """`component` is the reporting source (`kubelet`), `host` its node.
+
+        `delay`: seconds for which writes yield to the work that a first Event announces.
+        """
+        self._delay = delay
         self._client = client
         self._component = component
         self._clock = clock
@@ -106,6 +118,8 @@ class EventRecorder:
                 await self._write_next()
             self._news.clear()
             await self._news.wait()
+            if self._delay:
+                await asyncio.sleep(self._delay)
 
     async def _write_next(self) -> None:
         key, series = next(iter(self._waiting.items()))

@@ -81,6 +81,8 @@ class KubeletConfig:
     crash_loop: DelayRange = DelayRange()  # noqa: RUF009 - frozen
     settle_time: float = 1.0
     """How long a container has to have run before it can be ready."""
+    event_delay: float = 0.0
+    """Before Events are written; the API server is then free for the status of a starting pod."""
     relist_interval: float = 300.0
     runtime_check_interval: float = 5.0
     """Between two questions to the runtime whether it still works."""

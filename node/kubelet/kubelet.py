@@ -125,7 +125,9 @@ class Kubelet:
         self._runtime = RuntimeClient(config.runtime_socket, clock)
         self._cache = RuntimeCache()
         self._events = self._runtime_events()
-        self._recorder = EventRecorder(client, "kubelet", clock, host=config.node_name)
+        self._recorder = EventRecorder(
+            client, "kubelet", clock, host=config.node_name, delay=config.event_delay
+        )
         self._status = StatusManager(client, rng)
         self._prober = (HollowProber if config.hollow else Prober)(self._runtime)
         turns = OwnConnections(rng) if mounted else SharedConnections(WATCHES)

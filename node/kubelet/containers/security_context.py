@@ -8,10 +8,20 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
 from podling.node.kubelet.planning import pod_spec, sysctls
 
+APPARMOR = "container.apparmor.security.beta.kubernetes.io/"
+"""With a container's name, the annotation that preceded the field `appArmorProfile`."""
+
 
 def effective(pod: Object, spec: Object) -> Object:
     """The pod's security context, overridden by that of its container `spec`."""
-    return {**(pod["spec"].get("securityContext") or {}), **(spec.get("securityContext") or {})}
+    context = dict(pod["spec"].get("securityContext") or {})
+    if profile := meta.annotations(pod).get(APPARMOR + spec.get("name", "")):
+        kind, _, name = profile.partition("/")
+        context["appArmorProfile"] = {
+            "unconfined": {"type": "Unconfined"},
+            "runtime": {"type": "RuntimeDefault"},
+        }.get(kind, {"type": "Localhost", "localhostProfile": name})
+    return {**context, **(spec.get("securityContext") or {})}
 
 
 def apply_to_sandbox(pod: Object, linux: cri.LinuxPodSandboxConfig) -> None:

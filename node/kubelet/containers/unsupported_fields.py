@@ -4,7 +4,7 @@ A field that promises safety is applied or the container is refused (`refused`).
 applied or named in one Warning Event (`ignored`), so that usual manifests run without root.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from podling.kube.objects.meta import Object
 from podling.node.isolation_levels import Feature, sysctl_feature
@@ -35,6 +35,23 @@ def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
         (Feature.SECURITY_MODULES, "appArmorProfile", _profile(context, "appArmor") == "Localhost"),
     ]
     return _unsupported(rows, lacking)
+
+
+def of_volumes(volumes: Iterable[Object]) -> list[str]:
+    """The fields of these PersistentVolumes that no level applies.
+
+    >>> of_volumes([{"metadata": {"name": "a"}, "spec": {"mountOptions": ["noexec"]}}])
+    ['mountOptions of PersistentVolume a']
+    """
+    return [
+        f"{field} of PersistentVolume {volume['metadata']['name']}"
+        for volume in volumes
+        for field, used in (
+            ("mountOptions", volume["spec"].get("mountOptions")),
+            ("csi.readOnly", (volume["spec"].get("csi") or {}).get("readOnly")),
+        )
+        if used
+    ]
 
 
 def message(fields: list[str], handler: str) -> str:

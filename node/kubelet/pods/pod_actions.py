@@ -77,6 +77,9 @@ class PodActions:
             )
             sources = replace(sources, tokens=shown, certificates=issued, volumes=claimed)
             set_up = partial(self._tools.volumes.set_up, pod, sources, self._tools.pod_facts(()))
+            if fields := unsupported_fields.of_volumes(claimed.values()):
+                message = unsupported_fields.message(fields, "")
+                self._tools.event(pod, WARNING, "FieldsNotApplied", message)
             if claimed:  # fsGroup may have to go through any number of files.
                 await asyncio.get_running_loop().run_in_executor(None, set_up)
             else:
@@ -107,10 +110,12 @@ class PodActions:
                 pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
             )
         resolves = facts.mounts_files_at(handler) and facts.dns.nameable
-        if pod_dns.wants_cluster_dns(pod) and not resolves:
-            self._tools.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
+        missing = [NO_RESOLVER] if pod_dns.wants_cluster_dns(pod) and not resolves else []
         if self._tools.mountable(pod, handler) is not pod:
-            self._tools.event(pod, NORMAL, "ServiceAccountNotMounted", NO_TOKEN)
+            message = "; ".join([NO_TOKEN, *missing])
+            self._tools.event(pod, NORMAL, "ServiceAccountNotMounted", message)
+        elif missing:
+            self._tools.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
 
     async def _runtime_handler(self, pod: Object) -> str:
         if self._handler is None:

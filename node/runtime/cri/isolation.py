@@ -53,7 +53,9 @@ def check_container(config: cri.ContainerConfig, sandbox: SandboxRecord) -> None
         'isolation level "process" has no read-only root file system': (
             security.readonly_rootfs and not sandbox.isolated
         ),
-        "AppArmor profiles are not supported": security.apparmor.localhost_ref,
+        "AppArmor profiles are not supported": (
+            security.apparmor.localhost_ref or security.apparmor_profile.startswith("localhost/")
+        ),
         "a recursive read-only mount must be read-only and private": any(
             mount.recursive_read_only and (mount.propagation or not mount.readonly)
             for mount in config.mounts

@@ -22,7 +22,7 @@ from podling.node.images.descriptors import User
 from podling.node.isolation_levels import SANDBOXED
 from podling.node.runtime.cri import pod_files
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
-from podling.node.runtime.shim.process_files import damaged, read_json, write_json
+from podling.node.runtime.shim.process_files import damaged, is_written, read_json, write_json
 
 M = TypeVar("M", bound=Message)
 
@@ -37,15 +37,15 @@ class RecordFiles:
         """Raises StateError if a file is damaged; a half-made sandbox is dropped."""
         self._root.mkdir(mode=0o711, parents=True, exist_ok=True)
         sandboxes, containers = [], []
-        for path in sorted(self._root.glob("*/sandbox.json")):
+        for path in sorted(filter(is_written, self._root.glob("*/sandbox.json"))):
             sandboxes.append(_sandbox(path))
-            for other in sorted(path.parent.glob("container-*.json")):
+            for other in sorted(filter(is_written, path.parent.glob("container-*.json"))):
                 containers.append(_container(other, path.parent.name))
         return sandboxes, containers
 
     def unknown_folders(self) -> list[Path]:
         """What is left of sandboxes whose making or removal was cut short."""
-        return [path for path in self._root.iterdir() if not (path / "sandbox.json").exists()]
+        return [path for path in self._root.iterdir() if not is_written(path / "sandbox.json")]
 
     def folder(self, sandbox_id: str) -> Path:
         return self._root / sandbox_id

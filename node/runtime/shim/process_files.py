@@ -7,6 +7,7 @@
 
 Files are 0600, folders 0700. A file is replaced in one step, so it is whole or absent, whenever the
 shim is killed. There is no fsync: after a loss of power no process is left to be found again.
+A file may then be empty, which counts as absent.
 """
 
 import json
@@ -57,7 +58,9 @@ class ProcessFiles:
         """Every process remembered. Raises StateError."""
         if not self._processes.exists():
             return []
-        return [self._load(path) for path in sorted(self._processes.glob("*.json"))]
+        return [
+            self._load(path) for path in sorted(self._processes.glob("*.json")) if is_written(path)
+        ]
 
     def save(self, record: ProcessRecord) -> None:
         """A full disk must not keep containers from ending: that is how it gets free again."""
@@ -72,7 +75,7 @@ class ProcessFiles:
     def load_identity(self) -> ShimIdentity | None:
         """None if no shim ever ran here. Raises StateError."""
         path = self._state_dir / "shim.json"
-        if not path.exists():
+        if not is_written(path):
             return None
         values = read_json(path)
         try:
@@ -89,7 +92,7 @@ class ProcessFiles:
     def load_cgroup(self) -> dict[str, str]:
         """The directories of the node's cgroup; empty if it had none. Raises StateError."""
         path = self._state_dir / "cgroup.json"
-        return dict(read_json(path).get("directories", {})) if path.exists() else {}
+        return dict(read_json(path).get("directories", {})) if is_written(path) else {}
 
     def save_cgroup(self, directories: dict[str, str]) -> None:
         write_json(self._state_dir / "cgroup.json", {"directories": directories})
@@ -116,6 +119,11 @@ def write_json(path: Path, values: dict[str, Any]) -> None:
         os.unlink(temporary)
         raise
     os.replace(temporary, path)
+
+
+def is_written(path: Path) -> bool:
+    """Whether the content of `write_json` is there; a loss of power can leave only the name."""
+    return path.exists() and path.stat().st_size > 0
 
 
 def read_json(path: Path) -> dict[str, Any]:

@@ -20,7 +20,7 @@ one `exec` or `attach` that is called over it. The command ends when its connect
 
 import json
 import struct
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 VERSION = 6
@@ -211,7 +211,7 @@ class ProcessRecord:
     """Whether it sees mounts of its own."""
 
     def to_json(self) -> dict[str, Any]:
-        return asdict(self)
+        return {name: getattr(self, name) for name in self.__slots__}
 
 
 def record_from_json(values: Any) -> ProcessRecord:

@@ -34,6 +34,8 @@ from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 
 HTTPS = 443
 RESTART_BACKOFF_CAP = 300.0
+EVENT_DELAY = 0.04
+"""Seconds: a little longer than the start of a container takes."""
 LEASE_RENEWALS = 4
 """A node's lease lasts this many renewal intervals (upstream: 40 s and 10 s)."""
 
@@ -142,5 +144,6 @@ def _kubelet_config(
         lease_duration=LEASE_RENEWALS * timings.node_lease_renew_interval,
         lease_renew_interval=timings.node_lease_renew_interval,
         crash_loop=DelayRange(timings.restart_backoff, RESTART_BACKOFF_CAP),
+        event_delay=EVENT_DELAY,
         settle_time=timings.settle_time,
     )

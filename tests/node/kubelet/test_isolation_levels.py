@@ -11,7 +11,7 @@ from podling.node.kubelet.planning import sysctls
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.node_harness import NODE, Node, phase_is
 
-LEVELS = {"process": ["namespaces", "user_ids", "privileges"], "sandboxed": []}
+LEVELS = {"process": ["namespaces", "user_ids", "privileges"], "sandboxed": ["security_modules"]}
 
 
 @pytest.fixture
@@ -70,6 +70,15 @@ async def test_a_restriction_that_cannot_be_applied_keeps_the_container_out(leve
     spec = container_spec(securityContext={"readOnlyRootFilesystem": True})
     await leveled.create(pod(spec, runtimeClassName="plain"))
     assert "readOnlyRootFilesystem" in await message_of(leveled, "Failed")
+
+
+async def test_selinux_is_named_and_an_apparmor_annotation_refused(leveled: Node) -> None:
+    confined = pod(securityContext={"seLinuxOptions": {"level": "s0"}})
+    annotation = "container.apparmor.security.beta.kubernetes.io/app"
+    confined["metadata"]["annotations"] = {annotation: "localhost/strict"}
+    await leveled.create(confined)
+    assert "seLinuxOptions" in await message_of(leveled, "FieldsNotApplied")
+    assert "appArmorProfile" in await message_of(leveled, "Failed")
 
 
 async def test_an_unsafe_sysctl_has_to_be_allowed(ready_node: Node) -> None:

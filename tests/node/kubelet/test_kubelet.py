@@ -455,8 +455,9 @@ async def test_a_node_that_cannot_mount_says_what_that_means(ready_node: Node) -
     sources = [{"serviceAccountToken": {"path": "token"}}]
     volume = {"name": access, "projected": {"sources": sources}}
     await ready_node.create(pod(container_spec(volumeMounts=[mount]), volumes=[volume]))
-    for reason in ("ResolverNotMounted", "ServiceAccountNotMounted"):
-        await ready_node.until_event(reason)
+    await ready_node.until_event("ServiceAccountNotMounted")
+    events = (await ready_node.client.list(kinds.EVENT)).items
+    assert any("/etc/resolv.conf that leads" in event["message"] for event in events)
     await ready_node.until_running()
     assert not ready_node.runtime.container("web", "app").config.mounts
 

@@ -350,6 +350,17 @@ async def test_processes_without_a_record_are_ended(node: Node) -> None:
     await until(lambda: not list(processes.iterdir()), "the process to be ended and forgotten")
 
 
+async def test_records_that_a_loss_of_power_left_empty_do_not_stop_the_node(node: Node) -> None:
+    await node.run("sleep", "60")
+    await node.stop()
+    node.shim.close()
+    for path in node.folder.rglob("*.json"):
+        path.write_bytes(b"")
+    assert node.shim.start(), node.shim.errors()
+    await node.start()
+    await node.run("sleep", "60")
+
+
 @pytest.mark.parametrize("name", ["sandbox.json", "container-*.json"])
 async def test_a_damaged_record_is_named(node: Node, name: str) -> None:
     container = await node.run("sleep", "60")

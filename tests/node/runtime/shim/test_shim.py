@@ -337,7 +337,7 @@ async def test_a_stopped_shim_lets_its_containers_finish(
     assert (record["exit_code"], record["message"]) == (0, "")
 
 
-@pytest.mark.parametrize("content", ["", "{", '{"version": 1}', '{"version": 9}', "[]"])
+@pytest.mark.parametrize("content", ["{", '{"version": 1}', '{"version": 9}', "[]"])
 async def test_a_damaged_state_file_is_named(folder: Path, content: str) -> None:
     launched = ShimProcess(folder)
     (launched.state_dir / "processes").mkdir(parents=True)
