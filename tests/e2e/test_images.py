@@ -1,11 +1,13 @@
 """Images with files of their own, as pods of a cluster."""
 
 import os
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.shell import Shell
+from tests.e2e.waiting import eventually
 from tests.node.images import made_images
 from tests.node.images.registry import serving
 
@@ -29,7 +31,8 @@ async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> Non
         await podling.beside("kubectl", "rollout", "status", "deployment/shop", "--timeout=90s")
     assert podling("kubectl", "logs", "deployment/shop") == "from the image\nblue\n"
     assert "from the image" in podling("kubectl", "exec", "deploy/shop", "--", "cat", "/etc/motd")
-    assert "Successfully pulled image" in podling("kubectl", "get", "events")
+    events = partial(podling, "kubectl", "get", "events")
+    eventually(lambda: "Successfully pulled image" in events(), 60, events)
 
 
 @pytest.mark.slow
