@@ -18,8 +18,10 @@ import random
 import socket
 from collections.abc import Callable
 from dataclasses import replace
+from ipaddress import IPv4Network
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
+from podling.launcher import recent_networks
 from podling.launcher.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
 from podling.launcher.errors import LauncherError
 
@@ -31,7 +33,6 @@ KUBELET_PORT = 10250
 DNS_PORT = 53
 DNS_PORT_UNPRIVILEGED = DNS_PORT + HIGH_PORT_OFFSET
 BACKLOG = 1024
-ATTEMPTS = 64
 
 
 class AddressError(LauncherError):
@@ -94,11 +95,12 @@ def listen(cluster: Cluster) -> socket.socket:
 
 
 def _listen_anywhere(rng: random.Random) -> socket.socket:
-    for _ in range(ATTEMPTS):
-        if listener := _try_listen(f"127.{rng.randrange(2, 255)}.0.1", API_PORT):
+    networks = [IPv4Network((127 << 24 | n << 16, 16)) for n in range(2, 255)]
+    for network in recent_networks.in_turn(networks, rng):
+        if listener := _try_listen(str(network[1]), API_PORT):
             return listener
     raise AddressError(
-        f"no free network: port {API_PORT} is taken in every 127.x.0.0/16 that was tried; "
+        f"no free network: port {API_PORT} is taken in every 127.x.0.0/16; "
         "a server that listens on all addresses of this machine blocks it"
     )
 

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from podling.launcher import recent_networks
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 from podling.node.network import preflight, shared_router
@@ -75,7 +76,7 @@ class ClusterNetwork:
 
     def _any(self) -> str:
         in_use = preflight.networks_in_use()
-        for network in self._rng.sample(preflight.CANDIDATES, len(preflight.CANDIDATES)):
+        for network in recent_networks.in_turn(preflight.CANDIDATES, self._rng):
             if not any(map(network.overlaps, in_use)):
                 with contextlib.suppress(FileExistsError):  # Another cluster was quicker.
                     return self._prove(network)

@@ -13,7 +13,6 @@ from tests.e2e.waiting import eventually
 
 PODLING = Path(sys.executable).with_name("podling")
 UP_PATIENTLY = ("--timeout", "150")
-NETWORK_TAKEN = " is in use by another "
 
 
 class Shell:
@@ -22,19 +21,9 @@ class Shell:
     def __init__(self, root: Path) -> None:
         self.root = root
 
-    def __call__(self, *arguments: str, fails: bool = False, taken: bool = False) -> str:
-        """What it says. While a cluster is down another test's may get its network, unless that is
-        what the test is about (`taken`): then its end is waited for."""
+    def __call__(self, *arguments: str, fails: bool = False) -> str:
+        """Its output and its errors."""
         done = self._run(arguments)
-        if NETWORK_TAKEN in done.stderr and not taken:
-            again: list[subprocess.CompletedProcess[str]] = []
-
-            def free() -> bool:
-                again[:] = [self._run(arguments)]
-                return NETWORK_TAKEN not in again[0].stderr
-
-            eventually(free, 60, lambda: f"the network of {self.root} to be free")
-            (done,) = again
         assert bool(done.returncode) == fails, done.stdout + done.stderr
         return done.stdout + done.stderr
 

@@ -87,7 +87,7 @@ def test_the_fork_server_and_all_replicas_are_replaced_while_a_node_lives(podlin
         os.kill(
             json.loads((podling.root / "run" / f"{name}.lock").read_text())["pid"], signal.SIGKILL
         )
-    podling("up", taken=True)
+    podling("up")
     assert podling.status()["nodes"][0]["pid"] == node
 
 
@@ -133,7 +133,7 @@ def test_a_port_in_use_is_named(podling: Shell) -> None:
     cluster = cluster_file.load(podling.root / "cluster.yaml")
     podling("down")
     with socket.create_server((cluster.api_address, cluster.api_port)):
-        said = podling("up", fails=True, taken=True)
+        said = podling("up", fails=True)
     assert f"{cluster.api_address}:{cluster.api_port}" in said
     assert "in use" in said
     podling("up")

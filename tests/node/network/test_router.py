@@ -151,8 +151,9 @@ async def test_the_network_lasts_until_its_last_holder_is_killed(
 
 
 def test_clusters_get_networks_that_the_machine_does_not_use(
-    outside: Namespace, tmp_path: Path
+    outside: Namespace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", "/dev/null")  # Both try the same order.
     ip(f"route add 10.0.0.0/9 via {OUTSIDE}")
     one, two = (ClusterNetwork(Layout(tmp_path / n), random.Random(0), pytest.fail) for n in "ab")
     with closing(one), closing(two):

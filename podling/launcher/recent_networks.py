@@ -1,0 +1,40 @@
+"""The order in which new clusters try networks: the least recently chosen first.
+
+A cluster that is down holds nothing, but needs its network again, as its objects and certificates
+have addresses there. So each choice is noted as the time of an empty file in the user's cache.
+That is only a hint: without a writable cache the order is random.
+"""
+
+import contextlib
+import os
+import random
+from collections.abc import Iterator, Sequence
+from ipaddress import IPv4Network
+from pathlib import Path
+
+NO_CACHE = OSError, RuntimeError
+"""The latter is raised for a user without a home."""
+
+
+def in_turn(networks: Sequence[IPv4Network], rng: random.Random) -> Iterator[IPv4Network]:
+    """All of them; each one that is yielded goes to the end of the next call's order."""
+    times: dict[str, int] = {}
+    with contextlib.suppress(*NO_CACHE), os.scandir(_folder()) as notes:
+        times = {note.name: note.stat().st_mtime_ns for note in notes}
+    shuffled = rng.sample(networks, len(networks))
+    for network in sorted(shuffled, key=lambda each: times.get(str(each.network_address), 0)):
+        with contextlib.suppress(*NO_CACHE):
+            _touch(_folder() / str(network.network_address))
+        yield network
+
+
+def _folder() -> Path:
+    cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
+    return Path(cache, "podling", "networks")
+
+
+def _touch(note: Path) -> None:
+    # Not in another user's home, as under `sudo -E`.
+    if next(filter(Path.exists, note.parents)).stat().st_uid == os.geteuid():
+        note.parent.mkdir(parents=True, exist_ok=True)
+        note.touch()
