@@ -64,7 +64,7 @@ spec:
                   sleep 0.5
                   echo "$task is done"
                   rm "$task"
-                } 9< "$task"
+                } 2> /dev/null 9< "$task" || continue # another worker has finished it
               done
             volumeMounts:
             - {name: queue, mountPath: /queue}
