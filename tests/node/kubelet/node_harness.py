@@ -1,6 +1,7 @@
 """A kubelet between an API server and a CRI runtime, both in memory."""
 
 import asyncio
+import itertools
 import shutil
 import tempfile
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -10,7 +11,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.clock import WallClock, system_wall_clock
 from podling.aiokit.ids import random_uuid
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -38,6 +39,7 @@ class Node:
     client: Client
     certificates: Certificates
     changes: Mapping[str, Any] = field(default_factory=dict)
+    clock: WallClock = system_wall_clock
     kubelet: Kubelet | None = None
     informers: InformerFactory | None = None
 
@@ -66,7 +68,7 @@ class Node:
         """Start one, and be the IPAM controller for it."""
         client = Client(self.api, user_agent="kubelet")
         self.informers = InformerFactory(client, Random(1))
-        self.kubelet = Kubelet(self.config, client, self.informers, system_wall_clock, Random(1))
+        self.kubelet = Kubelet(self.config, client, self.informers, self.clock, Random(1))
         await self.informers.start()
         await self.kubelet.start()
         return self.kubelet
@@ -156,7 +158,7 @@ class Node:
                     await asyncio.sleep(0.005)
         except TimeoutError:
             state = await self.pod()
-            raise AssertionError(f"waited in vain for {what}; last {last!r}; {state}") from None
+            raise AssertionError(f"timed out waiting for {what}; last {last!r}; {state}") from None
 
     async def _exists(self, kind: kinds.Kind, name: str) -> bool:
         return await self._get(kind, name) is not None
@@ -192,16 +194,27 @@ def condition(obj: Object, kind: str) -> str:
     return ""
 
 
+def _steady_wall_clock() -> WallClock:
+    """It goes with the loop, so that no back-off or grace period passes unseen in a stall."""
+    loop, reads = asyncio.get_running_loop(), itertools.count()
+    offset = system_wall_clock() - loop.time()
+    # The loop's time stands still during a turn, but what happens in one has an order.
+    return lambda: offset + loop.time() + next(reads) * 1e-6
+
+
 @asynccontextmanager
 async def node(certificates: Certificates, **changes: Any) -> AsyncIterator[Node]:
     """A node whose runtime and API server are up; the kubelet is not started."""
     # A short path: a Unix socket's name has at most 107 bytes.
     directory = Path(tempfile.mkdtemp(prefix="kubelet-"))
-    api = MemoryApiServer(system_wall_clock, random_uuid)
+    clock = _steady_wall_clock()
+    api = MemoryApiServer(clock, random_uuid)
     await api.start()
-    runtime = MemoryRuntime(system_wall_clock)
+    runtime = MemoryRuntime(clock)
     await runtime.start(str(directory / "cri.sock"))
-    made = Node(directory, api, runtime, Client(api, user_agent="test"), certificates, changes)
+    made = Node(
+        directory, api, runtime, Client(api, user_agent="test"), certificates, changes, clock
+    )
     try:
         yield made
     finally:

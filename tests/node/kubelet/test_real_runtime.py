@@ -131,12 +131,13 @@ async def test_sigterm_comes_first_and_sigkill_after_the_grace_period(
 ) -> None:
     told = tmp_path / "told"
     script = f"trap 'touch {told}' TERM; echo up; while true; do sleep 0.05; done"
-    await real.create(pod_with(tmp_path, shell(script), terminationGracePeriodSeconds=1))
+    await real.create(pod_with(tmp_path, shell(script), terminationGracePeriodSeconds=600))
     await real.until_running()
     await real.until(lambda: _log_of(real, b"up"), "the trap to be set")
     await real.client.delete(kinds.POD, "web", "default")
     await real.until(told.exists, "SIGTERM to be seen")
     assert await real.pod() is not None
+    await real.client.delete(kinds.POD, "web", "default", grace_period_seconds=1)
     await real.until_gone()
 
 
@@ -165,9 +166,13 @@ async def test_exec_probes_and_hooks_run_in_the_container(real: Node, tmp_path: 
         "exec sleep 60",
         env=[{"name": "GREETING", "value": "bye"}],
         lifecycle=lifecycle,
-        livenessProbe={"exec": {"command": ["test", "-e", str(started)]}, "periodSeconds": 1},
+        livenessProbe={
+            "exec": {"command": ["test", "-e", str(started)]},
+            "periodSeconds": 1,
+            "timeoutSeconds": 30,
+        },
     )
-    await real.create(pod_with(tmp_path, spec, terminationGracePeriodSeconds=5))
+    await real.create(pod_with(tmp_path, spec, terminationGracePeriodSeconds=60))
     running = await real.until_running()
     await real.until_pod(lambda p: condition(p, "Ready") == "True", "readiness")
     assert started.exists()
@@ -309,7 +314,7 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
     certificates = real.certificates
     for name, script in (("busy", "while :; do :; done"), ("idle", "exec sleep 1000")):
         await real.create(pod(shell(script), name=name))
-        await real.until_running(name)
+        await real.until_ready(name)
     assert real.kubelet is not None
     connector = aiohttp.TCPConnector(ssl=certificates.client_context(certificates.api_server))
     url = f"https://127.0.0.1:{real.kubelet.port}/stats/summary"

@@ -115,7 +115,7 @@ class Node:
     def log(self) -> str:
         """The text of the container's log, without its stamps."""
         path = self.folder / "logs" / "main" / "0.log"
-        return "".join(line.split(" ", 3)[3] for line in path.read_text().splitlines(True))
+        return "".join(line.split(" ", 3)[-1] for line in path.read_text().splitlines(True))
 
     async def _read(self) -> None:
         try:

@@ -16,7 +16,7 @@ from podling.proxy.services.service_proxy import ServiceProxy
 from podling.simulate.api_server import MemoryApiServer
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
-ADDRESS = "127.1.0.3"
+ADDRESS = "127.1.0.7"
 """No outgoing connection of this machine takes its ports, as it might those of 127.0.0.1."""
 TIMEOUT = 15
 

@@ -41,7 +41,11 @@ async def test_pressure_evicts_who_uses_the_resource_and_keeps_new_pods_out(
         await real.until_running(name)
     await restart(real, {signal: "1Ei"})
     assert "The node was low on resource" in await message(real, "greedy")
-    assert condition(await real.client.get(kinds.NODE, NODE), kind) == "True"
+
+    async def reported() -> bool:
+        return condition(await real.client.get(kinds.NODE, NODE), kind) == "True"
+
+    await real.until(reported, kind)
     await real.create(pod(shell("true"), name="late"))
     assert f"The node had condition: [{kind}]" in await message(real, "late")
     await real.until_running("modest")

@@ -81,7 +81,9 @@ async def test_a_node_called_dead_says_that_it_is_not(ready_node: Node) -> None:
     for entry in dead["status"]["conditions"]:
         entry["status"] = "Unknown"
     dead["status"]["conditions"].append({"type": "NetworkUnavailable", "status": "False"})
-    await ready_node.client.update(kinds.NODE, dead, "status")
+    await ready_node.client.patch(
+        kinds.NODE, NODE, {"status": dead["status"]}, subresource="status"
+    )
     await ready_node.until(lambda: _is_ready(ready_node), "Ready again")
     assert condition(await node_object(ready_node), "NetworkUnavailable") == "False"
 

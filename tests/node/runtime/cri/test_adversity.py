@@ -1,8 +1,8 @@
 """The runtime with a shim that stops, a disk that is full, and output that does not end."""
 
-import asyncio
 import signal
 import subprocess
+import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -31,9 +31,9 @@ async def test_a_start_that_a_stopping_shim_refuses_is_no_restart(node: Node) ->
 
 async def test_fast_output_is_slowed_down_and_not_lost(node: Node) -> None:
     lines = 2 * ShimLimits().log_rate // PREFIX
-    began = asyncio.get_running_loop().time()
+    began = time.perf_counter()
     assert (await node.ended(await node.run("seq", str(lines)))).exit_code == 0
-    assert asyncio.get_running_loop().time() - began > 0.5  # No machine is too slow for this.
+    assert time.perf_counter() - began > 0.5  # No machine is too slow for this.
     assert node.log().endswith(f"{lines}\n")
 
 

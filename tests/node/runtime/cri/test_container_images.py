@@ -12,6 +12,7 @@ from podling.node.runtime.cri.image_calls import SUBSTITUTION
 from tests.node.images.made_images import MadeImage, image, index, layer, programs
 from tests.node.images.registry import TestRegistry, serving
 from tests.node.runtime.served import Node
+from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")
 
@@ -70,7 +71,10 @@ async def test_a_container_keeps_its_image_and_nothing_is_left_of_it(
     name = registry.push("shop:1", shop)
     await pull(node, name)
     spec = cri.ImageSpec(image=name)
-    running = await node.run("sh", "-c", "trap 'exit 7' INT; while :; do :; done", image=spec)
+    running = await node.run(
+        "sh", "-c", "trap 'exit 7' INT; echo up; while :; do :; done", image=spec
+    )
+    await until(lambda: "up" in node.log(), "the trap")
     await node.images.RemoveImage(cri.RemoveImageRequest(image=spec))
     assert await found(node, name) is None
     beside = cri.ExecSyncRequest(container_id=running, cmd=["cat", "/etc/passwd"])

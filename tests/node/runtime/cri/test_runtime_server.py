@@ -223,17 +223,14 @@ async def test_commands_run_inside(node: Node) -> None:
 
 
 async def test_usage_is_counted(node: Node) -> None:
-    container = await node.run(
-        "sh", "-c", "i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done; sleep 60"
-    )
+    container = await node.run("sh", "-c", "dd if=/dev/urandom bs=20M count=1 | sleep 600")
     request = cri.ContainerStatsRequest(container_id=container)
     async with asyncio.timeout(30):
         while True:
             stats = (await node.cri.ContainerStats(request)).stats
-            if stats.cpu.usage_core_nano_seconds.value:
+            if stats.cpu.usage_core_nano_seconds.value and stats.memory.rss_bytes.value > 1_000_000:
                 break
             await asyncio.sleep(0.02)
-    assert stats.memory.rss_bytes.value > 100_000
     listed = await node.cri.ListPodSandboxStats(cri.ListPodSandboxStatsRequest())
     assert listed.stats[0].linux.process.process_count.value >= 1
 

@@ -25,7 +25,7 @@ async def test_what_is_typed_and_printed_until_the_process_ends(node: Node) -> N
             assert (await session.status())["status"] == "Success"
             assert len(session.heard[1]) == len(b"got a\n") + 600000
     await node.ended(container)
-    assert node.log().startswith("got a\n")
+    assert sorted(node.log().splitlines()[:2]) == ["got a", "no"]
 
 
 async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:

@@ -1,5 +1,6 @@
 """A command beside a container, from the client's messages to the process and back."""
 
+import os
 from typing import Any
 
 import aiohttp
@@ -66,12 +67,13 @@ async def test_a_terminal_has_a_size_and_signals(node: Node) -> None:
 
 async def test_a_client_that_goes_leaves_nothing_behind(node: Node) -> None:
     container = await node.run("sleep", "60")
-    at = await url(node, container, "sh", "-c", "sleep 61.25 & sleep 61.25")
+    seconds = f"612.{os.getpid()}"
+    at = await url(node, container, "sh", "-c", f"sleep {seconds} & sleep {seconds}")
     async with connected(at) as session:
-        await until(lambda: len(marked("sleep\x0061.25")) == 2, "the command to run")
+        await until(lambda: len(marked(f"sleep\0{seconds}")) == 2, "the command to run")
         transport = session.socket.get_extra_info("socket")
         transport.shutdown(2)
-        await until(lambda: not marked("sleep\x0061.25"), "the command to be gone")
+        await until(lambda: not marked(f"sleep\0{seconds}"), "the command to be gone")
 
 
 async def test_a_url_serves_one_client_who_speaks_its_protocol(node: Node) -> None:

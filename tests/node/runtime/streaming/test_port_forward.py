@@ -58,7 +58,7 @@ async def test_web_socket(node: Node, protocol: str | None) -> None:
             await session.say(0, b"hello\n")
             await session.hear(0, struct.pack("<H", port) + b"HELLO\n")
             assert session.heard[1] == struct.pack("<H", port)
-            assert b"cannot connect to port 1 " in session.heard[3]
+            await session.hear(3, b"cannot connect to port 1 ")
 
 
 class Client:

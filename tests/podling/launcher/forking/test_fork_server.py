@@ -41,6 +41,7 @@ class Processes:
             raise RuntimeError("on purpose")
         if name.startswith("node-"):
             lent = ForkClient(layout).listen(*listening_of_nodes)
+            (layout.root / f"{name}.listens").touch()
             signal.pause()
         assert self.loaded_in != os.getpid()
         listener.setblocking(True)
@@ -91,8 +92,10 @@ def fork_server(layout: Layout, listener: socket.socket, *tether: int) -> Iterat
         pass_fds=[listener.fileno(), *tether],
     ):
         wait_for(ForkClient(layout).answers, 40, lambda: "the fork server")
-        yield
-        kill(layout, "forkserver")
+        try:
+            yield
+        finally:
+            kill(layout, "forkserver")
 
 
 @pytest.fixture
@@ -117,7 +120,8 @@ def kill(layout: Layout, name: str) -> None:
     """Kill that process, if it lives, and wait for its end."""
     holder = process_lock.holder(layout.lock(name))
     if holder is not None:
-        os.kill(holder.pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(holder.pid, signal.SIGKILL)
     wait_for(lambda: process_lock.holder(layout.lock(name)) is None, 30, lambda: f"{name} to end")
 
 
@@ -125,6 +129,8 @@ def is_refused(address: tuple[str, int]) -> bool:
     try:
         with socket.create_connection(address, timeout=30):
             return False
+    except ConnectionResetError:  # It was closed just now.
+        return False
     except ConnectionRefusedError:
         return True
 
@@ -196,9 +202,9 @@ def test_a_lent_listener_is_closed_with_the_last_process_that_has_it(
 ) -> None:
     client = ForkClient(layout)
     lent = (LENT, address[1])
-    client.start("node-1")
-    client.start("node-2")
-    wait_for(lambda: not is_refused(lent), 30, lambda: "a listener")
+    for name in ("node-1", "node-2"):
+        client.start(name)
+        wait_for((layout.root / f"{name}.listens").exists, 30, lambda: "it to have the listener")
     kill(layout, "node-1")
     assert not is_refused(lent)
     kill(layout, "node-2")

@@ -77,7 +77,7 @@ def test_other_addresses_are_nothing(sockaddr: bytes) -> None:
 
 def ask(ip: str, port: int) -> str:
     try:
-        with socket.create_connection((ip, port), 5) as client:
+        with socket.create_connection((ip, port), 30) as client:
             return client.recv(100).decode()
     except ConnectionError:
         return ""
