@@ -20,7 +20,7 @@ ca, key, certificate = (
 )
 credentials = grpc.ssl_channel_credentials(ca, key, certificate)
 with grpc.secure_channel(f"{replica['address']}:{replica['grpc_port']}", credentials) as channel:
-    print("leader:", rpc.ClusterStub(channel).Status(pb.StatusRequest()).leader)
+    print("leader:", rpc.ClusterStub(channel).Status(pb.StatusRequest()).leader, flush=True)
     pods = pb.Kind(api_version="v1", kind="Pod")
     request = pb.WatchRequest(kind=pods, namespace="default", timeout_seconds=30)
     for event in rpc.ObjectsStub(channel).Watch(request):

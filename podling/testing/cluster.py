@@ -20,7 +20,9 @@ NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 KUBECTL_SECONDS = 90.0
 UP_SECONDS = 180.0
 """For a busy machine: a process that ends is noticed at once."""
-REQUEST_SECONDS = 5.0
+REQUEST_SECONDS = 60.0
+FAILOVER_SECONDS = 5.0
+"""Short, so that a test which freezes a replica soon turns to another one."""
 
 
 class KubectlError(Exception):
@@ -51,10 +53,11 @@ class TestCluster:
     async def client(self) -> AsyncIterator[Client]:
         """A client of Podling's own, as administrator."""
         layout = self.launcher.layout
-        transport = replicas_transport(layout, self.launcher.load(), ADMIN)
+        cluster = self.launcher.load()
+        transport = replicas_transport(layout, cluster, ADMIN)
+        timeout = FAILOVER_SECONDS if len(cluster.replicas) > 1 else REQUEST_SECONDS
         try:
-            # Short, so that a test which freezes a replica need not wait long to leave it.
-            yield Client(transport, user_agent="podling-test", request_timeout=REQUEST_SECONDS)
+            yield Client(transport, user_agent="podling-test", request_timeout=timeout)
         finally:
             await transport.close()
 

@@ -4,7 +4,7 @@ import socket
 from typing import Any
 
 SERVER = """
-import os, select, signal, socket, sys
+import contextlib, os, select, signal, socket, sys
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 tcp, udp = socket.create_server(("", int(sys.argv[1]))), socket.socket(type=socket.SOCK_DGRAM)
 udp.bind(("", int(sys.argv[1])))
@@ -16,7 +16,7 @@ while True:
         if ready is udp:
             udp.sendto(answer, caller)
         else:
-            with client:
+            with client, contextlib.suppress(ConnectionError):
                 client.send(answer)
 """
 CLIENT = """

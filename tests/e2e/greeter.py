@@ -43,4 +43,8 @@ def look(status: kopf.Status, patch: kopf.Patch, **_: Any) -> None:
 @kopf.on.delete(*KIND)
 def say_farewell(name: str, namespace: str, **_: Any) -> None:
     farewell = {"metadata": {"name": f"{name}-farewell"}}
-    client.CoreV1Api().create_namespaced_config_map(namespace, farewell)
+    try:
+        client.CoreV1Api().create_namespaced_config_map(namespace, farewell)
+    except client.ApiException as error:
+        if error.status != 409:  # A handler may run more than once.
+            raise

@@ -145,7 +145,7 @@ class StoreCluster:
             member.start(self.members, *self.flags)
         for member in starting:
             member.await_answer()
-        self.etcdctl("get", "served")
+        self.eventually("get", "served")
         return self
 
     def new_member(self, name: str) -> StoreMember:
@@ -169,6 +169,8 @@ class StoreCluster:
                 str(ETCDCTL),
                 "--endpoints=" + ",".join(urls or [member.client_url for member in asked]),
                 "--command-timeout=60s",
+                "--dial-timeout=60s",
+                "--keepalive-timeout=60s",
                 *self.client_flags,
                 *words,
             ],
@@ -204,10 +206,13 @@ class StoreCluster:
         return [member for member in self.members if member is not leader][-1]
 
     def leader(self) -> StoreMember:
-        """Who leads, as the members say."""
+        """Waits for an election that is under way, but not for the timeout of STEADY."""
+        return wait_for(self._leading, 20, lambda: "a member to lead")
+
+    def _leading(self) -> StoreMember | None:
         for member in self.members:
             if member.process is not None:
                 fields = self.etcdctl("endpoint", "status", at=member).split(", ")
                 if fields[4] == "true":
                     return member
-        raise AssertionError("no member leads")
+        return None

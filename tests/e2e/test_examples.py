@@ -21,7 +21,7 @@ EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 
 def etcdctl(endpoint: str, *words: str) -> str:
     return subprocess.run(
-        [str(ETCDCTL), f"--endpoints={endpoint}", *words],
+        [str(ETCDCTL), f"--endpoints={endpoint}", "--command-timeout=60s", *words],
         env=ENVIRONMENT | {"ETCDCTL_API": "3"},
         capture_output=True,
         text=True,
@@ -35,6 +35,8 @@ def test_a_database_keeps_its_data_when_all_its_members_are_deleted(podling: She
     podling("kubectl", "apply", "-f", str(EXAMPLES / "database" / "database.yaml"))
 
     def member() -> str:
+        for state in ("create", "condition=Ready"):  # The set's status may still be the old one.
+            podling("kubectl", "wait", f"--for={state}", "pod/database-1", "--timeout=120s")
         podling("kubectl", "rollout", "status", "statefulset/database", "--timeout=120s")
         path = "-o=jsonpath={.status.podIP}"
         return f"http://{podling('kubectl', 'get', 'pod', 'database-1', path)}:2379"
@@ -44,18 +46,22 @@ def test_a_database_keeps_its_data_when_all_its_members_are_deleted(podling: She
     assert etcdctl(member(), "get", "city", "--print-value-only") == "Bern\n"
 
 
-def test_a_job_of_three_parts_is_made_from_a_cron_job(podling: Shell) -> None:
-    podling("up", "--replicas", "1", "--nodes", "1")
-    podling("kubectl", "apply", "-f", str(EXAMPLES / "report.yaml"))
-    podling("kubectl", "create", "job", "now", "--from=cronjob/report")
-    podling("kubectl", "wait", "--for=condition=Complete", "job/now", "--timeout=90s")
-    said = podling("kubectl", "logs", "-l", "batch.kubernetes.io/job-name=now")
+def test_a_job_of_three_parts_is_made_from_a_cron_job(podling_namespace: ClusterNamespace) -> None:
+    kubectl = podling_namespace.kubectl
+    kubectl("apply", "-f", str(EXAMPLES / "report.yaml"))
+    kubectl("create", "job", "now", "--from=cronjob/report")
+    kubectl("wait", "--for=condition=Complete", "job/now", "--timeout=90s")
+    said = kubectl("logs", "-l", "batch.kubernetes.io/job-name=now")
     assert sorted(said.splitlines()) == [f"part {number} is done" for number in range(3)]
 
 
 def test_a_queue_is_filled_and_emptied_by_jobs(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
-    kubectl("apply", "-f", str(EXAMPLES / "queue.yaml"))
+    # Suspended, or they would add Jobs of their own when the test runs on the hour.
+    manifest = (EXAMPLES / "queue.yaml").read_text()
+    kubectl(
+        "apply", "-f", "-", stdin=manifest.replace("  schedule:", "  suspend: true\n  schedule:")
+    )
     for job in ("fill", "work"):
         kubectl("create", "job", job, f"--from=cronjob/{job}")
         kubectl("wait", "--for=condition=Complete", f"job/{job}", "--timeout=90s")

@@ -29,7 +29,8 @@ async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> Non
         await podling.beside("up", "--replicas", "1", "--nodes", "1")
         await podling.beside("kubectl", "create", "deployment", "shop", f"--image={name}")
         await podling.beside("kubectl", "rollout", "status", "deployment/shop", "--timeout=90s")
-    assert podling("kubectl", "logs", "deployment/shop") == "from the image\nblue\n"
+    logs = partial(podling, "kubectl", "logs", "deployment/shop")
+    eventually(lambda: logs() == "from the image\nblue\n", 60, logs)
     assert "from the image" in podling("kubectl", "exec", "deploy/shop", "--", "cat", "/etc/motd")
     events = partial(podling, "kubectl", "get", "events")
     eventually(lambda: "Successfully pulled image" in events(), 60, events)

@@ -49,12 +49,8 @@ def test_resources_are_listed_with_their_short_names(podling_cluster: TestCluste
 def test_the_guestbook_answers_and_remembers(shop: ClusterNamespace) -> None:
     url = service_url(shop.cluster, shop.name, "frontend")
     eventually(lambda: "Guestbook" in fetch(url), 60, lambda: f"{url} to answer")
-    post = ["curl", "-sSf", "-d", "name=Ada&text=hello", "-o", "/dev/null", url]
-    eventually(
-        lambda: subprocess.run(post, check=False, timeout=60).returncode == 0,
-        60,
-        lambda: "an entry to be taken",
-    )
+    entry = b"name=Ada&text=hello"
+    eventually(lambda: "Ada" in fetch(url, post=entry), 60, lambda: "an entry to be taken")
     assert "Ada" in fetch(url)
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
+from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -97,7 +98,7 @@ def test_it_applies_compares_and_prunes(kubectl: Kubectl) -> None:
 def test_it_follows_a_rollout_into_its_pods(kubectl: Kubectl) -> None:
     kubectl("apply", "-f", "-", stdin=SHOP)
     kubectl("rollout", "status", "deployment/shop", "--timeout=80s")
-    assert kubectl("logs", "deployment/shop").stdout == "open\n"
+    eventually(lambda: kubectl("logs", "deployment/shop").stdout == "open\n", 60, lambda: "its log")
     assert kubectl("exec", "deployment/shop", "--", "echo", "hello").stdout == "hello\n"
     assert kubectl("exec", "deployment/shop", "--", "sh", "-c", "exit 3", code=3)
     kubectl("scale", "deployment/shop", "--replicas=2")

@@ -155,9 +155,9 @@ class Churn:
         """Wait until jobs have ended and each server runs once; returns the container statuses."""
         servers = sum(name.startswith("server") for name in self._wanted)
         for _ in range(1200):
-            pods = {meta.name(p): p for p in (await self._client.list(kinds.POD, "default")).items}
-            busy = {name: pod["status"] for name, pod in pods.items() if not _is_settled(pod)}
             daemons = len(marked(self._marker))
+            pods = {meta.name(p): p for p in (await self._client.list(kinds.POD, "default")).items}
+            busy = {name: pod["status"] for name, pod in pods.items() if not self._is_settled(pod)}
             if not busy and pods.keys() == set(self._wanted) and daemons == servers:
                 return {name: pod["status"]["containerStatuses"][0] for name, pod in pods.items()}
             await asyncio.sleep(0.1)
@@ -195,11 +195,14 @@ class Churn:
             "the pods' cgroups to be removed",
         )
 
-
-def _is_settled(pod: Object) -> bool:
-    if pod["spec"]["restartPolicy"] == "Never":
-        return pod["status"]["phase"] in ("Succeeded", "Failed")
-    return any(status["ready"] for status in pod["status"].get("containerStatuses", ()))
+    def _is_settled(self, pod: Object) -> bool:
+        if pod["spec"]["restartPolicy"] == "Never":
+            return pod["status"]["phase"] in ("Succeeded", "Failed")
+        # A status that lacks the last start is from before the kill.
+        return any(
+            status["ready"] and status["restartCount"] + 1 >= self.starts(meta.name(pod))
+            for status in pod["status"].get("containerStatuses", ())
+        )
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 from podling.testing.cluster import TestCluster
 from tests.e2e.waiting import Load, eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=1, nodes=3)]
+pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=1, nodes=1)]
 
 
 def frontends(cluster: TestCluster) -> dict[str, str]:
@@ -24,6 +24,16 @@ def frontends(cluster: TestCluster) -> dict[str, str]:
     }
 
 
+@pytest.fixture
+def pod(podling_cluster: TestCluster) -> str:
+    """The name of one that is ready, and stays however long its kubelet takes to come back."""
+    stays = '--overrides={"spec": {"tolerations": [{"operator": "Exists"}]}}'
+    podling_cluster.kubectl("run", "p", "--image=busybox", stays, "--", "sleep", "1000")
+    podling_cluster.kubectl("wait", "--for=condition=Ready", "pod/p", "--timeout=80s")
+    return "p"
+
+
+@pytest.mark.podling(fresh=True, replicas=1, nodes=3)
 def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
     podling_cluster: TestCluster, guestbook: str
 ) -> None:
@@ -46,9 +56,9 @@ def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
 
 
 def test_a_killed_kubelet_comes_back_to_the_pods_that_went_on(
-    podling_cluster: TestCluster, guestbook: str
+    podling_cluster: TestCluster, pod: str
 ) -> None:
-    pod, node = next(iter(frontends(podling_cluster).items()))
+    node = "node-1"
     started = "jsonpath={.status.containerStatuses[0].state.running.startedAt}"
     restarts = "jsonpath={.status.containerStatuses[0].restartCount}"
     before = podling_cluster.kubectl("get", "pod", pod, "-o", started)
@@ -69,9 +79,9 @@ def test_a_killed_kubelet_comes_back_to_the_pods_that_went_on(
 
 
 def test_a_container_that_ends_while_its_kubelet_is_dead_is_seen_later(
-    podling_cluster: TestCluster, guestbook: str
+    podling_cluster: TestCluster, pod: str
 ) -> None:
-    pod, node = next(iter(frontends(podling_cluster).items()))
+    node = "node-1"
     restarts = "jsonpath={.status.containerStatuses[0].restartCount}"
     kubelet = podling_cluster.launcher.pid(node)
     assert kubelet is not None

@@ -3,12 +3,14 @@
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
+from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -67,5 +69,6 @@ def test_an_operator_answers_reports_and_says_farewell(namespace: ClusterNamespa
 @pytest.mark.parametrize("namespace", [kopf], indirect=True)
 def test_a_timer_of_an_operator_goes_on(namespace: ClusterNamespace) -> None:
     namespace.kubectl("apply", "-f", "-", stdin=GREETING)
-    seen = "--for=jsonpath={.status.seen}=3"
-    namespace.kubectl("wait", seen, "greeting/a", "--timeout=80s")
+    seen = partial(namespace.kubectl, "get", "greeting/a", "-o", "jsonpath={.status.seen}")
+    namespace.kubectl("wait", "--for=jsonpath={.status.seen}", "greeting/a", "--timeout=80s")
+    eventually(lambda: int(seen()) >= 3, 60, lambda: f"a third tick, after {seen()}")

@@ -1,5 +1,6 @@
 """Python's three clients for Kubernetes, each at work as its users have it."""
 
+import gc
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -49,6 +50,13 @@ def workload(name: str) -> dict[str, object]:
             "template": {"metadata": {"labels": labels}, "spec": spec},
         },
     }
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _collect_their_sockets() -> Iterator[None]:
+    """Here, and not in a later test, for which a ResourceWarning is an error."""
+    yield
+    gc.collect()
 
 
 @pytest.fixture

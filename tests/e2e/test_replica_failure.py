@@ -206,8 +206,8 @@ async def test_everything_killed_at_once_comes_back_with_every_acknowledged_writ
     launcher = podling_cluster.launcher
     async with writing(podling_cluster) as writer:
         await writer.reaches(200)
-        for name in ("forkserver", *launcher.load().process_names):
-            pid = launcher.pid(name)
+        # Found first: an API server ends by itself when its store has died.
+        for pid in [launcher.pid(name) for name in ("forkserver", *launcher.load().process_names)]:
             assert pid is not None
             os.kill(pid, signal.SIGKILL)
     await asyncio.to_thread(podling_cluster.up)

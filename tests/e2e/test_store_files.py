@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL, PODLING, StoreCluster, StoreMember
+from tests.e2e.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,
@@ -62,6 +63,7 @@ def keys(cluster: StoreCluster, at: StoreMember) -> list[str]:
 def test_a_saved_state_begins_a_new_cluster(one: StoreCluster, tmp_path: Path) -> None:
     fill(one)
     (member,) = one.members
+    eventually(lambda: "commands of version" in member.said(), 60, lambda: "its own last entry")
     saved, by_etcdctl = tmp_path / "saved.db", tmp_path / "etcdctl.db"
     podling("snapshot", "save", saved, "--endpoints", member.client_url)
     one.etcdctl("snapshot", "save", str(by_etcdctl), at=member)

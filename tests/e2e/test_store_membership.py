@@ -193,7 +193,7 @@ def test_a_learner_follows_and_is_promoted(one: StoreCluster) -> None:
         lambda: promoted(one, number), 60, lambda: "the learner to have the log, and be promoted"
     )
     assert listed(one, learner) == ["started", "m2", "false"]
-    one.etcdctl("put", "a", "3", at=learner)
+    one.eventually("put", "a", "3", at=learner)  # once it has applied its promotion
     # When it first heard of the leader it knew no names yet.
     leader = number_of(one, one.members[0])
     assert re.search(f"is follower in term [0-9]+, leader (m1|{leader})", learner.said())

@@ -9,7 +9,14 @@ from pathlib import Path
 import pytest
 
 from podling.launcher.waiting import wait_for
-from tests.e2e.store_members import ENVIRONMENT, ETCDCTL, FAILOVER, PODLING, StoreCluster
+from tests.e2e.store_members import (
+    ENVIRONMENT,
+    ETCDCTL,
+    FAILOVER,
+    PODLING,
+    StoreCluster,
+    StoreMember,
+)
 from tests.e2e.waiting import fetch
 from tests.ports import free_ports
 
@@ -66,13 +73,14 @@ def test_one_of_three_may_be_killed(tmp_path: Path) -> None:
 
 
 def test_a_leader_that_is_signalled_to_stop_hands_over_first(three: StoreCluster) -> None:
+    def term_of(member: StoreMember) -> int:
+        (reported,) = json.loads(three.etcdctl("endpoint", "status", "-w=json", at=member))
+        return int(reported["Status"]["raftTerm"])
+
     leader = three.leader()
-    term = json.loads(three.etcdctl("endpoint", "status", "-w=json"))[0]["Status"]["raftTerm"]
+    term = term_of(leader)
     assert leader.terminate() == 0
-    successor = three.leader()
-    assert successor is not leader
-    after = json.loads(three.etcdctl("endpoint", "status", "-w=json"))[0]["Status"]["raftTerm"]
-    assert after == term + 1, "one election, at once"
+    assert term_of(three.leader()) == term + 1, "one election, at once"
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])

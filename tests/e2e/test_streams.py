@@ -11,8 +11,9 @@ import pytest
 
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.waiting import eventually, fetch
+from tests.ports import free_ports
 
-pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
+pytestmark = pytest.mark.e2e
 
 POD = """
 apiVersion: v1
@@ -52,7 +53,7 @@ from kr8s.objects import Pod
 web = Pod.get("web", namespace=sys.argv[1])
 done = web.exec(["sh", "-c", "echo one; exit 9"], check=False)
 print(done.stdout.decode(), done.returncode)
-with web.portforward(remote_port=8080) as port:
+with web.portforward(remote_port=8080, local_port=int(sys.argv[2])) as port:
     print(urllib.request.urlopen(f"http://127.0.0.1:{port}").read().decode(), end="")
 """
 
@@ -61,10 +62,8 @@ class Kubectl:
     """The real one, in one namespace, with its exit code and both outputs."""
 
     def __init__(self, namespace: ClusterNamespace) -> None:
-        self._command = ["kubectl", "--kubeconfig", str(namespace.kubeconfig)]
-        self._command += ["--namespace", namespace.name]
-        folder = Path(sys.executable).parent
-        self._environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}
+        self._command = namespace.cluster.kubectl_command("--namespace", namespace.name)
+        self._environment = namespace.cluster.kubectl_environment()
 
     def __call__(
         self, *words: str, typed: str = "", **environment: str
@@ -149,7 +148,7 @@ def test_python_clients(
 ) -> None:
     """In processes of their own, as they leave sockets open."""
     ended = subprocess.run(
-        [sys.executable, "-c", program, podling_namespace.name],
+        [sys.executable, "-c", program, podling_namespace.name, str(*free_ports(1))],
         env={**os.environ, "KUBECONFIG": str(podling_namespace.kubeconfig)},
         capture_output=True,
         text=True,

@@ -5,29 +5,34 @@ import threading
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
+from http.client import HTTPException
 
 from podling.launcher.waiting import wait_for
 
 
 def eventually(condition: Callable[[], bool], seconds: float, what: Callable[[], str]) -> None:
     """Like `wait_for`, for conditions that may fail with an OSError while they are not true yet."""
-    last: OSError | None = None
+    last = "none"
 
     def holds() -> bool:
         nonlocal last
         try:
             return condition()
-        except OSError as error:
-            last = error
+        except (OSError, HTTPException) as error:
+            last = repr(error)
             return False
 
-    wait_for(holds, seconds, lambda: f"{what()} (last error: {last!r})")
+    wait_for(holds, seconds, lambda: f"{what()} (last error: {last})")
 
 
-def fetch(url: str, timeout: float = 30) -> str:
+def fetch(url: str, timeout: float = 30, post: bytes | None = None) -> str:
     """The body of a page, by a connection of its own."""
-    with urllib.request.urlopen(url, timeout=timeout) as response:
-        body: bytes = response.read()
+    try:
+        with urllib.request.urlopen(url, post, timeout) as response:
+            body: bytes = response.read()
+    except urllib.error.HTTPError as error:
+        error.close()  # It holds the connection.
+        raise
     return body.decode()
 
 
@@ -63,5 +68,5 @@ class Load:
             try:
                 fetch(self._url)
                 self.answered += 1
-            except (OSError, ValueError) as error:
+            except (OSError, HTTPException, ValueError) as error:
                 self.failures.append(repr(error))

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import podling
+from podling.launcher.waiting import wait_for
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, Machine
 from tests.machines.register import Register
@@ -20,8 +21,13 @@ def three(lan: Lan) -> list[Machine]:
 
 def leader_first(machines: list[Machine]) -> list[Machine]:
     machines[0].wait_until_well()
-    stores = {m["machine"]["name"]: m["report"]["store"] for m in machines[0].status()["machines"]}
-    return sorted(machines, key=lambda each: stores[each.name] != "leader")
+
+    def leaders() -> list[str]:
+        answering = [each for each in machines[0].status()["machines"] if each["report"]]
+        return [m["machine"]["name"] for m in answering if m["report"]["store"] == "leader"]
+
+    found = wait_for(leaders, 90, lambda: "a leader")
+    return sorted(machines, key=lambda each: each.name not in found)
 
 
 def test_the_cluster_survives_the_loss_of_its_leader(three: list[Machine]) -> None:

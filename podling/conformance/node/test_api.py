@@ -134,9 +134,7 @@ def check_rejected(kube: Client, namespace: str, name: str) -> None:
 
     def look() -> bool:
         body = {"metadata": {"generateName": "a-"}, "spec": pod(runtimeClassName=name, **NOWHERE)}
-        with pytest.raises(StatusError) as error:
-            kube.create(f"/api/v1/namespaces/{namespace}/pods", body)
-        return error.value.code == 403
+        return kube.request("POST", f"/api/v1/namespaces/{namespace}/pods", body).status == 403
 
     eventually(look, f"a pod of {name} is forbidden")
 
