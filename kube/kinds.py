@@ -7,18 +7,17 @@ What an API server needs besides (schema, storage, columns, rules) is its own.
 
 import pkgutil
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote
 
 import orjson
+from msgspec import Struct
 
 _PATH_SAFE = ":@!$&'()*+,;=~"
 """RFC 3986 lets these stand in a path segment; RBAC names such as `system:node` need the colon."""
 
 
-@dataclass(frozen=True, slots=True)
-class Kind:
+class Kind(Struct, frozen=True, cache_hash=True):
     """One kind in one version."""
 
     group: str
@@ -26,7 +25,7 @@ class Kind:
     version: str
     kind: str
     plural: str
-    namespaced: bool = field(hash=False)
+    namespaced: bool
 
     @property
     def api_version(self) -> str:

@@ -21,7 +21,7 @@ _Path = tuple[Any, str | int] | None
 """Where the walker is: (the parent's path, name or index). Made into text only for a finding."""
 
 _STRING, _STRUCT, _LIST, _MAP = Form.STRING, Form.STRUCT, Form.LIST, Form.MAP
-_INTEGER, _BOOLEAN = Form.INTEGER, Form.BOOLEAN
+_INTEGER, _BOOLEAN, _QUANTITY, _TIME = Form.INTEGER, Form.BOOLEAN, Form.QUANTITY, Form.TIME
 
 _ZERO = {
     Form.STRING: "", Form.BYTES: "", Form.INTEGER: 0, Form.BOOLEAN: False, Form.QUANTITY: "0",
@@ -108,14 +108,13 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
         _irregular(kind, obj, path, findings)
     fields = kind.fields
     gone: list[str] = []
-    nulls: list[str] = []
     for name, value in obj.items():
         rule = fields.get(name)
         if rule is None:
             findings.unknown.append(_text((path, name)))
             gone.append(name)
         elif value is None:
-            nulls.append(name)
+            gone.append(name)
         elif rule.form is _STRING:
             if type(value) is not str or (rule.enum is not None and value not in rule.enum):
                 _string_error(rule, value, (path, name), findings)
@@ -129,10 +128,10 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
         else:
             obj[name] = _value(rule, value, (path, name), findings, strict)
         if not value and name in kind.omitempty and value is not None and not findings.keep_empty:
-            nulls.append(name)
-    if strict:
+            gone.append(name)
+    if strict and kind.required:
         _require(kind, obj, path, findings)
-    for name in (*gone, *nulls):
+    for name in gone:
         del obj[name]
 
 
@@ -180,6 +179,8 @@ def _value(rule: Field, value: Any, path: _Path, findings: Findings, strict: boo
     elif form is _BOOLEAN:
         if type(value) is not bool:
             _type_error(findings, path, value)
+    elif form is _TIME:
+        return _time(form, value, path, findings)
     elif form is _STRING:
         if type(value) is not str or (rule.enum is not None and value not in rule.enum):
             _string_error(rule, value, path, findings)
@@ -199,7 +200,11 @@ def _list(rule: Field, values: Any, path: _Path, findings: Findings, strict: boo
         return
     item = rule.item
     for index, value in enumerate(values):
-        if type(value) is not str or item.form is not _STRING or item.enum is not None:
+        if type(value) is dict and item.form is _STRUCT:
+            _struct(
+                schema_table.find(item.type_name), value, (path, index), findings, strict=strict
+            )
+        elif type(value) is not str or item.form is not _STRING or item.enum is not None:
             values[index] = _item(item, value, (path, index), findings, strict)
 
 
@@ -211,7 +216,7 @@ def _map(rule: Field, values: Any, path: _Path, findings: Findings, strict: bool
     for key, value in values.items():
         if type(value) is not str or item.form is not _STRING:
             values[key] = _item(item, value, (path, f"[{key}]"), findings, strict)
-    if item.form is Form.QUANTITY and not findings.errors:  # a ResourceList
+    if item.form is _QUANTITY and not findings.errors:  # a ResourceList
         for key, value in values.items():
             values[key] = quantity.rounded_to_milli(value)
 
@@ -231,7 +236,7 @@ def _special(form: Form, value: Any, path: _Path, findings: Findings) -> Any:
     match form:
         case Form.QUANTITY:
             return _quantity(value, path, findings)
-        case Form.TIME | Form.MICRO_TIME:
+        case Form.MICRO_TIME:
             return _time(form, value, path, findings)
         case Form.BYTES:
             return _bytes(value, path, findings)
@@ -259,7 +264,7 @@ def _time(form: Form, value: Any, path: _Path, findings: Findings) -> Any:
         _type_error(findings, path, value)
         return value
     try:
-        if form is Form.MICRO_TIME:
+        if form is not _TIME:
             return timestamps.format_micro_time(timestamps.parse_micro_time(value))
         return timestamps.format_time(timestamps.parse_time(value))
     except ValueError as error:

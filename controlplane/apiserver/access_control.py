@@ -56,7 +56,8 @@ class AccessControl:
 
     async def authorize(self, attributes: Attributes) -> None:
         """Raises errors.Forbidden, or what keeps the cache from catching up."""
-        await self.settle(attributes.user, lambda: self._require(attributes))
+        if not self.authorizer.authorize(attributes).allowed:
+            await self.settle(attributes.user, lambda: self._require(attributes))
 
     async def impersonate(self, wanted: User, request: Attributes) -> User:
         """The user as whom a request is carried out. Raises like `authorize`."""

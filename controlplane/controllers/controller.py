@@ -123,11 +123,13 @@ class Controller(ABC):
 
     def _owners_of(self, child: Object) -> list[str]:
         """The key of the owner that controls `child`, or of those that might adopt it."""
-        namespace, controller = meta.namespace(child), meta.controller_of(child)
+        controller = meta.controller_of(child)
         if controller is not None:
             if not _is_of(controller, self.kind):
                 return []
-            return [meta.join_key(namespace, controller["name"])]
+            return [meta.join_key(meta.namespace(child), controller["name"])]
+        if not len(self.owners):
+            return []
         return [
             meta.key(candidate)
             for candidate in indexes.may_select(self.owners, child)

@@ -58,8 +58,7 @@ def may_select(informer: Informer, obj: Object) -> list[Object]:
     """The objects whose selectors require a label that `obj` has, or none; by SELECTOR_INDEX."""
     if not len(informer):
         return []
-    keys = (key for value in by_label(obj) for key in informer.keys_by_index(SELECTOR_INDEX, value))
-    return informer.views(dict.fromkeys(keys))
+    return informer.views(informer.keys_by_any(SELECTOR_INDEX, by_label(obj)))
 
 
 def selected(informer: Informer, namespace: str, selector: LabelSelector) -> list[Object]:

@@ -21,15 +21,6 @@ SLICE = 200
 Relate = Callable[[Object], Iterable[str]]
 
 
-def related_keys(informer: Informer, relate: Relate, key: str) -> list[str]:
-    """What the object relates to, as it is and as it was before the change being notified."""
-    before, now = informer.previous(key), informer.view(key)
-    found = [] if before is None else list(relate(before))
-    if now is not None:
-        found += relate(now)
-    return found and list(dict.fromkeys(found))
-
-
 class Subscriptions:
     """What a controller listens to, so that it can stop listening: informers outlive it."""
 
@@ -42,14 +33,8 @@ class Subscriptions:
         Existing objects are notified in slices, so that a hundred thousand do not block the loop;
         what changes meanwhile is notified immediately, and perhaps again.
         """
-        backlog: list[str] = []
-        hear = backlog.append
-
-        def tell(key: str) -> None:
-            hear(key)
-
-        self._ends.append(informer.subscribe(tell))
-        hear = subscriber
+        backlog = informer.keys()
+        self._ends.append(informer.subscribe(subscriber, existing=False))
         for start in range(0, len(backlog), SLICE):
             for key in backlog[start : start + SLICE]:
                 informer.notify(subscriber, key)
@@ -61,7 +46,10 @@ class Subscriptions:
         """Enqueue the keys that are related to each object that changes."""
 
         def changed(key: str) -> None:
-            for related in related_keys(informer, relate, key):
+            found: list[str] = []
+            for state in informer.states(key):
+                found += relate(state)
+            for related in dict.fromkeys(found) if found else ():
                 enqueue(related)
 
         await self.add(informer, changed)

@@ -49,8 +49,10 @@ def check_txn(request: TxnRequest, max_ops: int) -> None:
     be applied in one piece, `LISTS` times as many are the most in all (not so in etcd).
     """
     _check_operations(request, max_ops, LISTS * max_ops)
-    _written(request.success)
-    _written(request.failure)
+    for branch in (request.success, request.failure):
+        # One operation cannot conflict with itself, and an API server sends no more.
+        if len(branch) > 1 or (branch and isinstance(branch[0], TxnRequest)):
+            _written(branch)
 
 
 def _check_operations(request: TxnRequest, max_ops: int, in_all: int) -> int:

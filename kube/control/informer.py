@@ -16,7 +16,7 @@ the object's name, and all other objects and subscribers go on.
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from random import Random
 from typing import Final, NoReturn, TypeVar
 
@@ -48,6 +48,8 @@ class Informer:
         self._subscribers: list[Subscriber] = []
         self._synced = asyncio.Event()
         self._changing = False
+        self._states: dict[str, list[Object]] = {}
+        """Of the change that subscribers are being notified of, once one has asked."""
         #: What `read` has complained about: reader and key -> resourceVersion.
         self._unreadable: dict[tuple[object, str], str] = {}
 
@@ -67,13 +69,13 @@ class Informer:
     async def wait_synced(self) -> None:
         await self._synced.wait()
 
-    def subscribe(self, subscriber: Subscriber) -> Callable[[], None]:
-        """Notify `subscriber` of every existing key now, and from now on of every key that changes.
+    def subscribe(self, subscriber: Subscriber, *, existing: bool = True) -> Callable[[], None]:
+        """Notify `subscriber` of every `existing` key now, and then of every key that changes.
 
         Returns what ends the subscription.
         """
         self._subscribers.append(subscriber)
-        for key in self.keys():
+        for key in self.keys() if existing else ():
             self.notify(subscriber, key)
 
         def unsubscribe() -> None:
@@ -116,6 +118,15 @@ class Informer:
         None if there was none, and while a new subscriber is notified of what exists.
         """
         return self._cache.previous(key) if self._changing else None
+
+    def states(self, key: str) -> Sequence[Object]:
+        """`previous` and `view`, as far as they exist."""
+        states = self._states.get(key)
+        if states is None:
+            states = [obj for obj in (self.previous(key), self.view(key)) if obj is not None]
+            if self._changing:
+                self._states[key] = states
+        return states
 
     def objects(self) -> list[Object]:
         """All objects decoded: for small kinds, or rarely."""
@@ -165,6 +176,10 @@ class Informer:
     def keys_by_index(self, name: str, value: str) -> list[str]:
         return self._cache.by_index(name, value)
 
+    def keys_by_any(self, name: str, values: Iterable[str]) -> Iterable[str]:
+        """The keys that have one of `values` in an index, each once."""
+        return self._cache.by_any(name, values)
+
     # What follows is the reflector's `Sink`.
 
     async def replace(self, pages: AsyncGenerator[ObjectList, None]) -> str:
@@ -180,12 +195,12 @@ class Informer:
         keys = iter(changed)
         try:
             for count, key in enumerate(keys, 1):
-                self._tell(key)
+                self._notify_all(key)
                 if count % SLICE == 0:
                     await asyncio.sleep(0)
         except asyncio.CancelledError:
             for key in keys:  # to the next list they will be no news
-                self._tell(key)
+                self._notify_all(key)
             raise
         return revision
 
@@ -197,19 +212,20 @@ class Informer:
         """The kind is gone: empty the cache, and end the wait for the first sync."""
         self._synced.set()
         for key in self._cache.replace({}):
-            self._tell(key)
+            self._notify_all(key)
 
     def put(self, obj: Object, encoded: bytes) -> None:
-        self._tell(self._cache.put(obj, encoded))
+        self._notify_all(self._cache.put(obj, encoded))
 
     def remove(self, obj: Object) -> None:
-        self._tell(self._cache.remove(obj))
+        self._notify_all(self._cache.remove(obj))
 
-    def _tell(self, key: str) -> None:
+    def _notify_all(self, key: str) -> None:
         self._changing = True
         for subscriber in tuple(self._subscribers):
             self.notify(subscriber, key)
         self._changing = False
+        self._states.clear()
 
     def _decoded(self, keys: list[str]) -> list[Object]:
         return [obj for key in keys if (obj := self._cache.get(key)) is not None]

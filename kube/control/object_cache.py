@@ -11,9 +11,11 @@ the pods of a ReplicaSet are whenever one of them changes.
 import logging
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
 import orjson
+from msgspec import Struct
+from msgspec.structs import replace
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -27,7 +29,7 @@ MAX_VIEWS: Final = 8192
 """Of one kind; as many pods take about 130 MB."""
 
 
-class Entry(NamedTuple):
+class Entry(Struct, frozen=True):
     """One object."""
 
     encoded: bytes
@@ -119,6 +121,11 @@ class ObjectCache:
         """The keys of the objects that have `value`, in order. Raises KeyError: no such index."""
         return sorted(self._indexes[name].get(value, ()))
 
+    def by_any(self, name: str, values: Iterable[str]) -> Iterable[str]:
+        """As `by_index` for one value after the other, without repeating a key."""
+        index = self._indexes[name]
+        return {key: None for value in values if value in index for key in sorted(index[value])}
+
     def count(self, name: str, value: str) -> int:
         """As `len(by_index(name, value))`."""
         return len(self._indexes[name].get(value, ()))
@@ -182,9 +189,11 @@ class ObjectCache:
             # The index was added after the entry was made.
             obj = _decode(entry.encoded)
             found = {name: _values(name, self._functions[name], obj) for name in missing}
-            entry = entry._replace(indexed={**entry.indexed, **found})
+            entry = replace(entry, indexed={**entry.indexed, **found})
         known = self._entries.get(key)
         self._entries[key] = entry
+        if known is not None and known.indexed == entry.indexed:
+            return
         for name, values in entry.indexed.items():
             before = () if known is None else known.indexed.get(name, ())
             if values != before:

@@ -39,7 +39,7 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
         value = orjson.loads(body)
     except orjson.JSONDecodeError as error:
         raise JsonError(f"error decoding JSON: {error}") from None
-    if body.count(b"{") + body.count(b"[") > MAX_DEPTH and is_too_deep(value):
+    if len(body) - len(body.translate(None, b"{[")) > MAX_DEPTH and is_too_deep(value):
         raise JsonError(f"error decoding JSON: nested more than {MAX_DEPTH} levels deep")
     if not find_duplicates or orjson.dumps(value) == body.strip():
         # What a value without equal keys is written as cannot have had any.
@@ -49,7 +49,7 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
 
 def weigh(body: bytes) -> int:
     """How many values there are at most in JSON: text may hold commas and brackets, too."""
-    return body.count(b",") + body.count(b"{") + body.count(b"[")
+    return len(body) - len(body.translate(None, b",{["))
 
 
 def has_more_values(body: bytes, most: int = MAX_VALUES) -> bool:

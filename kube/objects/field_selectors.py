@@ -32,10 +32,10 @@ class FieldSelector:
 
     def matches(self, fields: Mapping[str, str]) -> bool:
         """`fields` are an object's selectable fields; one that is missing counts as empty."""
-        return all(
-            (fields.get(field, "") == value) == (op == EQUALS)
-            for field, op, value in self.requirements
-        )
+        for name, operator, value in self.requirements:
+            if (fields.get(name, "") == value) != (operator == EQUALS):
+                return False
+        return True
 
     def required(self, field: str) -> str | None:
         """The one value that `field` must have, if the selector requires one."""
@@ -94,11 +94,12 @@ class SelectableFields:
 
     def values(self, obj: Mapping[str, Any]) -> dict[str, str]:
         """Those of an object, for `FieldSelector.matches`."""
-        defaults = self.defaults
-        values = {
-            name: _text(_walk(obj, path), defaults.get(name, ""))
-            for name, path in self.paths.items()
-        }
+        values = {}
+        for name, path in self.paths.items():
+            value = _walk(obj, path)
+            values[name] = (
+                value if type(value) is str else _text(value, self.defaults.get(name, ""))
+            )
         for name, path in self.second.items():
             values[name] = values[name] or _text(_walk(obj, path), "")
         return values

@@ -1,7 +1,8 @@
 """Reading the metadata of an object. Nothing here changes one.
 
 Every function takes the decoded object and tolerates what may be absent; `Object` is the type the
-whole project uses for a decoded Kubernetes object.
+whole project uses for a decoded Kubernetes object. They do not call `metadata`: a write calls
+them some hundred times, and a second call would nearly double their cost.
 """
 
 from collections.abc import Mapping
@@ -22,45 +23,45 @@ def metadata(obj: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def name(obj: Mapping[str, Any]) -> str:
-    return str(metadata(obj).get("name") or "")
+    return str((obj.get("metadata") or _NOTHING).get("name") or "")
 
 
 def namespace(obj: Mapping[str, Any]) -> str:
-    return str(metadata(obj).get("namespace") or "")
+    return str((obj.get("metadata") or _NOTHING).get("namespace") or "")
 
 
 def uid(obj: Mapping[str, Any]) -> str:
-    return str(metadata(obj).get("uid") or "")
+    return str((obj.get("metadata") or _NOTHING).get("uid") or "")
 
 
 def resource_version(obj: Mapping[str, Any]) -> str:
-    return str(metadata(obj).get("resourceVersion") or "")
+    return str((obj.get("metadata") or _NOTHING).get("resourceVersion") or "")
 
 
 def generation(obj: Mapping[str, Any]) -> int:
-    return int(metadata(obj).get("generation") or 0)
+    return int((obj.get("metadata") or _NOTHING).get("generation") or 0)
 
 
 def labels(obj: Mapping[str, Any]) -> Mapping[str, str]:
-    return metadata(obj).get("labels") or _NOTHING
+    return (obj.get("metadata") or _NOTHING).get("labels") or _NOTHING
 
 
 def annotations(obj: Mapping[str, Any]) -> Mapping[str, str]:
-    return metadata(obj).get("annotations") or _NOTHING
+    return (obj.get("metadata") or _NOTHING).get("annotations") or _NOTHING
 
 
 def finalizers(obj: Mapping[str, Any]) -> list[str]:
-    return list(metadata(obj).get("finalizers") or ())
+    return list((obj.get("metadata") or _NOTHING).get("finalizers") or ())
 
 
 def owner_references(obj: Mapping[str, Any]) -> list[Object]:
-    return list(metadata(obj).get("ownerReferences") or ())
+    return list((obj.get("metadata") or _NOTHING).get("ownerReferences") or ())
 
 
 def controller_of(obj: Mapping[str, Any]) -> Object | None:
     """The owner reference marked as controller; an object has at most one."""
     owner: Object
-    for owner in metadata(obj).get("ownerReferences") or ():
+    for owner in (obj.get("metadata") or _NOTHING).get("ownerReferences") or ():
         if owner.get("controller"):
             return owner
     return None
@@ -86,7 +87,7 @@ def controller_reference(owner: Mapping[str, Any]) -> Object:
 
 def is_deleting(obj: Mapping[str, Any]) -> bool:
     """Deletion was requested; the object lives on until its finalizers or its grace are done."""
-    return bool(metadata(obj).get("deletionTimestamp"))
+    return bool((obj.get("metadata") or _NOTHING).get("deletionTimestamp"))
 
 
 def key(obj: Mapping[str, Any]) -> str:

@@ -101,6 +101,8 @@ def label_value_errors(value: str) -> list[str]:
 
 
 def _check(value: str, pattern: re.Pattern[str], limit: int, text: str) -> list[str]:
+    if len(value) <= limit and pattern.fullmatch(value):  # All patterns are of ASCII only.
+        return []
     errors = [_too_long(limit)] if len(value.encode("utf-8", "replace")) > limit else []
     if pattern.fullmatch(value) is None:
         errors.append(text)

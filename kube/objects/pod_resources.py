@@ -71,6 +71,8 @@ def _resized(pod: Object, field: str) -> Object:
         for each in status.get(field_) or ()
         if each.get("resources") is not None
     }
+    if not statuses:
+        return {}
     pending = conditions.find(status.get("conditions"), "PodResizePending") or {}
     infeasible = pending.get("reason") == "Infeasible"
 

@@ -92,9 +92,11 @@ ZERO = Quantity(0)
 
 def parse(value: str | int | float) -> Quantity:
     """Read what an object's JSON may hold. Raises QuantityError."""
-    if isinstance(value, bool) or not isinstance(value, str | int | float):
+    if isinstance(value, str):
+        return _parse_text(value)
+    if isinstance(value, bool) or not isinstance(value, int | float):
         raise QuantityError(f"{value!r} is not a quantity such as 500m, 2 or 1.5Gi")
-    return _parse_text(value if isinstance(value, str) else repr(value))
+    return _parse_text(repr(value))
 
 
 def canonical(value: str | int | float) -> str:

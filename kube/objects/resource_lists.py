@@ -11,7 +11,7 @@ ResourceList = dict[str, Quantity]
 
 def parse(amounts: Mapping[str, Any] | None) -> ResourceList:
     """Of an object's JSON. Raises QuantityError."""
-    return {name: quantity.parse(amount) for name, amount in (amounts or {}).items()}
+    return {name: quantity.parse(amount) for name, amount in amounts.items()} if amounts else {}
 
 
 def dump(amounts: ResourceList) -> dict[str, str]:
@@ -20,6 +20,8 @@ def dump(amounts: ResourceList) -> dict[str, str]:
 
 
 def add(one: ResourceList, other: ResourceList) -> ResourceList:
+    if not one or not other:
+        return one | other
     both = one.keys() & other.keys()
     return {**one, **other, **{name: one[name] + other[name] for name in both}}
 
@@ -33,6 +35,8 @@ def subtract(one: ResourceList, other: ResourceList) -> ResourceList:
 
 def largest(one: ResourceList, other: ResourceList) -> ResourceList:
     """The larger amount of each."""
+    if not one or not other:
+        return one | other
     both = one.keys() & other.keys()
     return {**one, **other, **{name: max(one[name], other[name]) for name in both}}
 

@@ -7,7 +7,9 @@ owners of their own; everything else is a leaf, which changes as a whole: scalar
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct
 
 from podling.kube.patches import field_sets
 from podling.kube.schema_table import Field, Find, Form
@@ -42,7 +44,7 @@ class Duplicates(list[Any]):
     """The items of a list that have the same keys. They are one leaf."""
 
 
-class Parts(NamedTuple):
+class Parts(Struct, frozen=True):
     """A granular value taken apart."""
 
     values: Mapping[str, Any]

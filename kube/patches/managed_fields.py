@@ -5,7 +5,7 @@ state is decoded and has its defaults; `apply` made it, or `update` looks at it;
 server sets, admission and validation, whose changes have no owner; then `settled`, and the store.
 """
 
-from typing import NamedTuple
+from msgspec import Struct
 
 from podling.kube.objects import meta
 from podling.kube.objects.errors import BadRequest
@@ -39,7 +39,7 @@ UNOWNED: FieldSet = {
 """Fields without managers."""
 
 
-class _Difference(NamedTuple):
+class _Difference(Struct, frozen=True):
     """What a write did, without fields that it may not write or that have no managers."""
 
     changed: FieldSet
@@ -113,6 +113,8 @@ def _after_update(entries: list[Object], write: _Write, writer: Writer, now: str
     fields = write.here.changed
     if own is not None:
         fields = _renewed(own["fieldsV1"], write.here)
+    if not others:
+        return [writer.entry(fields, now)]
     others.append(writer.entry(fields, now))
     return list(manager_entries.capped(manager_entries.ordered(others)))
 
@@ -237,11 +239,12 @@ def _by_manager(conflict: tuple[Object, FieldSet]) -> tuple[str, ...]:
 
 def _difference(old: Object, new: Object, schema: Schema, reset: FieldSet) -> _Difference:
     found = structured_merge.compare(old, new, schema)
-    changed, removed = (
-        field_sets.without(field_sets.without(fields, reset), UNOWNED) if fields else fields
-        for fields in (found.changed, found.removed)
-    )
+    changed, removed = _ownable(found.changed, reset), _ownable(found.removed, reset)
     return _Difference(changed, field_sets.union(changed, removed))
+
+
+def _ownable(fields: FieldSet, reset: FieldSet) -> FieldSet:
+    return fields and field_sets.without(field_sets.without(fields, reset), UNOWNED)
 
 
 def _writable(applied: Object, reset: FieldSet) -> Object:
@@ -273,7 +276,8 @@ def _without_entries(obj: Object) -> Object:
     metadata = meta.metadata(obj)
     if "managedFields" not in metadata:
         return obj
-    kept = {name: value for name, value in metadata.items() if name != "managedFields"}
+    kept = dict(metadata)
+    del kept["managedFields"]
     return {**obj, "metadata": kept}
 
 

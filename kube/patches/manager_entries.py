@@ -5,8 +5,9 @@ subresource; those of `Update` to an apiVersion too. Entries are never changed i
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -23,8 +24,7 @@ ANCIENT = "ancient-changes"
 """Owns what the managers did whose entries were joined."""
 
 
-@dataclass(frozen=True, slots=True)
-class Writer:
+class Writer(Struct, frozen=True):
     """Who writes, and how."""
 
     manager: str

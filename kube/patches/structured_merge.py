@@ -46,7 +46,7 @@ def _compare(
     old: Mapping[str, Any], new: Parts, find: Find, changed: FieldSet, removed: FieldSet
 ) -> None:
     """Add the differences of two granular values to the two sets."""
-    values, prefix, fields, rest = new
+    values, prefix, fields, rest = new.values, new.prefix, new.fields, new.rest
     in_both = len(values)
     for name, value in values.items():
         was = old.get(name, _ABSENT)
@@ -97,7 +97,11 @@ def _everything(value: Any, field: Field, find: Find) -> FieldSet:
         return EMPTY
     node = {SELF: EMPTY}
     for name, child in inner.values.items():
-        node[inner.prefix + name] = _everything(child, inner.fields.get(name, inner.rest), find)
+        node[inner.prefix + name] = (
+            EMPTY
+            if type(child) in SCALARS
+            else _everything(child, inner.fields.get(name, inner.rest), find)
+        )
     return node
 
 

@@ -1,8 +1,9 @@
 """Whether they may: attributes of a request in, a decision with its reason out. Pure."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Protocol
+
+from msgspec import Struct
 
 from podling.controlplane.apiserver.access import authn
 from podling.controlplane.apiserver.access.authn import User
@@ -14,8 +15,7 @@ from podling.kube.objects.meta import Object
 _SAFE_IN_HTML = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 
 
-@dataclass(frozen=True, slots=True)
-class Attributes:
+class Attributes(Struct, frozen=True):
     """The attributes that an authoriser decides on."""
 
     user: User
@@ -37,8 +37,7 @@ class Attributes:
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
 
-@dataclass(frozen=True, slots=True)
-class Decision:
+class Decision(Struct, frozen=True):
     """The answer; `reason` says more about it, and may be empty."""
 
     allowed: bool

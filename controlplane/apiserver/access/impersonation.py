@@ -14,6 +14,8 @@ from dataclasses import dataclass, replace
 from typing import NoReturn
 from urllib.parse import unquote
 
+from msgspec import structs
+
 from podling.controlplane.apiserver.access import authn, authz
 from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.access.authz import Attributes, Authorizer
@@ -105,7 +107,7 @@ class _Impersonation:
         """Raises errors.Forbidden."""
         if self.mode:
             verb = f"impersonate-on:{self.mode}:{self.request.verb}"
-            self._require(replace(self.request, verb=verb))
+            self._require(structs.replace(self.request, verb=verb))
         user = self._allow_name(wanted)
         if wanted.uid:
             self._require(self._attributes("uids", wanted.uid))
@@ -119,7 +121,7 @@ class _Impersonation:
         if account is not None:
             namespace, name = account
             attributes = self._attributes("serviceaccounts", name)
-            self._require(replace(attributes, namespace=namespace))
+            self._require(structs.replace(attributes, namespace=namespace))
             groups = wanted.groups or authn.service_account_groups(namespace)
             return replace(wanted, groups=groups)
         if self.mode in ("associated-node", "arbitrary-node"):
@@ -150,12 +152,14 @@ class _Impersonation:
         if self.mode:
             if problem := next(filter(None, map(_extra_error, extra.items())), ""):
                 self._refuse(self._attributes("userextras", ""), problem)
-            everything = replace(self._attributes("userextras", "*"), subresource="*")
+            everything = structs.replace(self._attributes("userextras", "*"), subresource="*")
             if sum(map(len, extra.values())) >= _MANY and self._may(everything):
                 return
         for key, values in extra.items():
             for value in values:
-                self._require(replace(self._attributes("userextras", value), subresource=key))
+                self._require(
+                    structs.replace(self._attributes("userextras", value), subresource=key)
+                )
 
     def _attributes(self, resource: str, name: str) -> Attributes:
         """The old verb finds users and groups in the core group, which does not serve them."""

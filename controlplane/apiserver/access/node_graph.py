@@ -8,7 +8,6 @@ The watcher of these kinds calls `put` for every object it loads and every chang
 deletions, in the order of events. Source: the Kubernetes document "Using Node Authorization".
 """
 
-from collections import Counter
 from collections.abc import Iterable
 
 from podling.controlplane.apiserver.access import pod_references
@@ -31,7 +30,7 @@ class NodeGraph:
     def __init__(self) -> None:
         self._pods: dict[Reference, tuple[str, frozenset[Reference]]] = {}
         """Bound pods: their node, and what they refer to."""
-        self._readers: dict[Reference, Counter[str]] = {}
+        self._readers: dict[Reference, dict[str, int]] = {}
         """Object -> how many pods of each node refer to it."""
         self._volumes: dict[str, tuple[Reference, frozenset[Reference]]] = {}
         """Bound persistent volumes: their claim, and the secrets it takes to mount them."""
@@ -92,17 +91,19 @@ class NodeGraph:
     def _put_pod(self, pod: Object) -> None:
         key = Reference("pods", meta.namespace(pod), meta.name(pod))
         node = (pod.get("spec") or {}).get("nodeName") or ""
+        if not node:
+            self._forget_pod(key)
+            return
         # A node makes mirror pods itself, and must not gain access by what it writes into them.
         is_mirror = MIRROR in meta.annotations(pod)
         refers = frozenset[Reference]() if is_mirror else pod_references.references(pod)
         if self._pods.get(key) == (node, refers):
             return
         self._forget_pod(key)
-        if not node:
-            return
         self._pods[key] = node, refers
         for obj in refers:
-            self._readers.setdefault(obj, Counter())[node] += 1
+            readers = self._readers.setdefault(obj, {})
+            readers[node] = readers.get(node, 0) + 1
 
     def _forget_pod(self, key: Reference) -> None:
         node, refers = self._pods.pop(key, ("", frozenset()))

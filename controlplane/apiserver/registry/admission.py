@@ -6,8 +6,9 @@ document "Admission control in Kubernetes".
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Protocol
+
+from msgspec import Struct
 
 from podling.controlplane.apiserver.access.authn import User
 from podling.kube.kinds import Kind
@@ -16,8 +17,7 @@ from podling.kube.objects.meta import Object
 CREATE, UPDATE, DELETE = "CREATE", "UPDATE", "DELETE"
 
 
-@dataclass(frozen=True, slots=True)
-class Admission:
+class Admission(Struct, frozen=True):
     """The attributes of one write."""
 
     operation: str

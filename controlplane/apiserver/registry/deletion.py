@@ -11,6 +11,8 @@ finalizers, or the node agent's delete with a grace period of 0. Source: the Kub
 
 from dataclasses import dataclass, replace
 
+from msgspec import structs
+
 from podling.controlplane.apiserver.request.options import FOREGROUND, ORPHAN, DeleteOptions
 from podling.kube.kinds import NAMESPACE, Kind
 from podling.kube.objects import errors, meta, timestamps
@@ -53,7 +55,7 @@ def check_preconditions(kind: Kind, obj: Object, options: DeleteOptions) -> None
     ):
         if wanted and wanted != found:
             raise errors.Conflict(
-                kind=replace(kind, plural=kind.kind),  # upstream's text has the kind here
+                kind=structs.replace(kind, plural=kind.kind),  # upstream's text has the kind here
                 name=meta.name(obj),
                 message=(
                     f"the {what} in the precondition ({wanted}) does not match the {what} in "

@@ -27,8 +27,6 @@ class Existing:
 
     def all(self, namespace: str = "") -> Iterator[Object]:
         """As of this server's watch cache."""
-        if self._cache.loaded.is_set():
-            cached = self._cache.of(self._resource).snapshot(
-                self._resource.storage_range(namespace)
-            )
-            yield from (entry.decode() for entry in cached)
+        if self._cache.loaded.is_set() and len(cache := self._cache.of(self._resource)):
+            for entry in cache.snapshot(self._resource.storage_range(namespace)):
+                yield entry.decode()

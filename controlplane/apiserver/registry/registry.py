@@ -15,7 +15,7 @@ returns what is newest; neither an error nor "nothing to do" is concluded from i
 the store returns. (As kube-apiserver's GuaranteedUpdate does.)
 """
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 
@@ -99,9 +99,10 @@ class Call:
     version: Resource | None = None
     """The version of the request, if it is not the storage version."""
 
-    def warn(self, texts: Iterable[str]) -> None:
+    def warn(self, texts: Sequence[str]) -> None:
         """Say each once, however often the change is tried."""
-        self.warnings = list(dict.fromkeys((*self.warnings, *texts)))
+        if texts:
+            self.warnings = list(dict.fromkeys((*self.warnings, *texts)))
 
     @property
     def manager(self) -> str:
@@ -183,18 +184,11 @@ class Registry:
         object_meta.init_metadata(obj, uid=self._dependencies.ids(), now=call.now)
         obj = await self._heavy.run(call.weight, _manage, resource, obj, None, call, "")
         admission = Admission(
-            CREATE,
-            resource.kind,
-            namespace,
-            name,
-            obj,
-            None,
-            call.user,
-            dry_run=call.options.dry_run,
+            CREATE, resource.kind, namespace, name, obj, None, call.user, "", call.options.dry_run
         )
         await self._dependencies.admission.mutate(admission)
         await self._heavy.run(call.weight, _finish_create, resource.kind, strategy, obj, call)
-        call.warn(filter(None, (resource.warning,)))
+        call.warn([resource.warning] if resource.warning else [])
         await self._dependencies.admission.validate(admission)
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:
@@ -221,10 +215,12 @@ class Registry:
         """
         kv, newest = await self._begin(resource, namespace, name, dry_run=call.options.dry_run)
         for _ in range(ATTEMPTS):
-            old = await self._load(resource, kv)
-            call.weight = max(call.weight, weigh(kv.value, waits=resource.waits))
+            weight = weigh(kv.value, waits=resource.waits)
+            call.weight = max(call.weight, weight)
+            old = await self._heavy.run(weight, resource.load, kv)
             try:
-                new = await self._heavy.run(call.weight, change, await self._load(resource, kv))
+                new = await self._heavy.run(weight, resource.load, kv)
+                new = await self._heavy.run(call.weight, change, new)
                 _check_version(resource.kind, resource.strategy, new, old)
                 admission = await self._prepare_update(resource, new, old, call, subresource)
                 assert admission.obj is not None
@@ -339,7 +335,7 @@ class Registry:
         await self._dependencies.admission.validate(admission)
         if resource.strategy.orphans and not options.propagation_policy:
             options = deletion.orphaning(old, options)
-            call.warn(filter(None, [resource.strategy.orphan_warning]))
+            call.warn(list(filter(None, [resource.strategy.orphan_warning])))
         grace = resource.strategy.graceful_deletion(old, options.as_object())
         obj = await self._load(resource, kv)
         if not meta.is_deleting(obj):
@@ -453,8 +449,9 @@ def _keep_managers(obj: Object, entries: list[Object]) -> None:
 
 def _judge(kind: Kind, name: str, found: list[FieldError], call: Call) -> None:
     """Warn of what is tolerated. Raises errors.Invalid for the rest."""
-    _raise_invalid(kind, name, [error for error in found if error.reason != TOLERATED])
-    call.warn(error.message for error in found)
+    if found:
+        _raise_invalid(kind, name, [error for error in found if error.reason != TOLERATED])
+        call.warn([error.message for error in found])
 
 
 def _manage(

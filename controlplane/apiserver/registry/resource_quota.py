@@ -93,15 +93,16 @@ class ResourceQuota:
 
     def _is_limited(self, admission: Admission) -> bool:
         """Whether quotas count the object and there are any, as of this server's watch cache."""
+        quotas = self._cache.of(self._resource) if self._cache.loaded.is_set() else None
+        if not self._enabled or (quotas is not None and not len(quotas)):
+            return False
         evaluator, new = evaluator_of(admission.kind), admission.obj
-        if evaluator is None or new is None or not self._enabled:
+        if evaluator is None or new is None:
             return False
         if not evaluator.is_charged(new, admission.old, admission.subresource):
             return False
-        if not self._cache.loaded.is_set():
-            return True
         prefix = self._resource.storage_range(admission.namespace)
-        return bool(self._cache.of(self._resource).page(prefix, b"", 1)[0])
+        return quotas is None or bool(quotas.page(prefix, b"", 1)[0])
 
     async def _charge(self, admission: Admission) -> list[Put]:
         """The quotas to write with the object. Raises errors.Forbidden."""

@@ -5,10 +5,10 @@ are thin adapters around it.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
 import orjson
+from msgspec import Struct, field
 
 from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User
 from podling.controlplane.apiserver.request.negotiation import JSON
@@ -18,8 +18,7 @@ if TYPE_CHECKING:
     from podling.aiokit.http_upgrade import Connection
 
 
-@dataclass(frozen=True, slots=True)
-class ApiRequest:
+class ApiRequest(Struct, frozen=True):
     """One request of a caller who has been identified."""
 
     method: str
@@ -77,8 +76,7 @@ Stream = Callable[[Sink], Awaitable[None]]
 Tunnel = Callable[["Connection"], Coroutine[Any, Any, None]]
 
 
-@dataclass(frozen=True, slots=True)
-class ApiResponse:
+class ApiResponse(Struct, frozen=True):
     """One answer: `body`, or a `stream` that writes it."""
 
     status: int

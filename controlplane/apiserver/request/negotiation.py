@@ -9,7 +9,7 @@ of discovery are in the Kubernetes document "Kubernetes API concepts: aggregated
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from enum import Enum
+from enum import Enum, StrEnum
 from functools import lru_cache
 
 from podling.kube.objects import errors
@@ -74,7 +74,7 @@ class Accepted:
         return self.media_type if self.media_type == JSON else f"{self.media_type};stream=watch"
 
 
-class PatchType(Enum):
+class PatchType(StrEnum):
     """The languages of a PATCH body; the value is the Content-Type."""
 
     JSON_PATCH = "application/json-patch+json"
@@ -131,7 +131,7 @@ def patch_type(content_type: str, supported: Iterable[PatchType]) -> PatchType:
     """The language of a PATCH body. Raises errors.UnsupportedMediaType naming `supported`."""
     given = media_type(content_type)
     for candidate in supported:
-        if candidate.value == given:
+        if candidate == given:
             return candidate
     raise errors.UnsupportedMediaType(accepted=[candidate.value for candidate in supported])
 

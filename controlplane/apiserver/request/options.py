@@ -8,6 +8,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from msgspec import Struct
+
 from podling.aiokit import durations
 from podling.controlplane.apiserver.request.routes import is_true
 from podling.kube.objects import errors
@@ -22,8 +24,7 @@ _MATCH = "resourceVersionMatch"
 _MATCH_AND_CONTINUE = f"{_MATCH} is forbidden when continue is provided"
 
 
-@dataclass(frozen=True, slots=True)
-class WriteOptions:
+class WriteOptions(Struct, frozen=True):
     """How something is created or changed."""
 
     dry_run: bool = False
@@ -80,6 +81,8 @@ class ListOptions:
 
 def write_options(query: Mapping[str, str], kind_name: str) -> WriteOptions:
     """`kind_name` is CreateOptions, UpdateOptions or PatchOptions. Raises errors.Invalid."""
+    if not query:
+        return WriteOptions()
     wrong: list[FieldError] = []
     validation = query.get("fieldValidation") or WARN
     if validation not in (STRICT, WARN, IGNORE):

@@ -17,8 +17,9 @@ is not served. `require_served` is what refuses it, after the authoriser agreed.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from urllib.parse import unquote
+
+from msgspec import Struct
 
 from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.access.authz import Attributes
@@ -42,8 +43,7 @@ _SELECTOR_MAX = 1024
 """Characters of a field selector in which a name is looked for, before authorisation."""
 
 
-@dataclass(frozen=True, slots=True)
-class Route:
+class Route(Struct, frozen=True):
     """What a request line requests."""
 
     verb: str
@@ -73,8 +73,9 @@ class Route:
 
 def parse(method: str, path: str, query: Mapping[str, str]) -> Route:
     """The route of a request; `path` is percent-encoded, `query` decoded."""
-    raw = [part for part in path.split("/") if part]
-    parts = [unquote(part) for part in raw]
+    parts = list(filter(None, path.split("/")))
+    if "%" in path:
+        parts = [unquote(part) for part in parts]
     clean = "/" + "/".join(parts)
     address = _group_version(parts)
     if address is None:
@@ -84,7 +85,7 @@ def parse(method: str, path: str, query: Mapping[str, str]) -> Route:
     if rest[0] == "watch" and len(rest) > 1:
         rest, verb = rest[1:], "watch"
     namespace, rest = _split_namespace(rest)
-    resource, name, subresource, *tail = [*rest, "", "", ""][: max(len(rest), 3)]
+    resource, name, subresource, *tail = rest + [""] * (3 - len(rest))
     if not subresource:
         verb = _collection_verb(verb, name, query)
     selects = not name and verb in _SELECTING

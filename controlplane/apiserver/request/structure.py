@@ -46,6 +46,8 @@ def accept(
     Undecodable or errors.Invalid.
     """
     findings = check(obj)
+    if not (findings.errors or findings.unknown or duplicates):
+        return []
     if wrong_types := findings.type_errors:
         first = wrong_types[0]
         is_whole = first.message.startswith("json: ")  # it names the field itself

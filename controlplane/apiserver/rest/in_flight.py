@@ -9,10 +9,10 @@ Upstream's priority and fairness does the same with queues; its levels `exempt`,
 `leader-election` are the components here.
 """
 
-from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+
+from msgspec import Struct
 
 from podling.controlplane.apiserver.access.authn import MASTERS, User
 from podling.kube.objects import errors
@@ -36,40 +36,53 @@ class InFlight:
     """Counts requests until their answer begins. Watches are bounded by their own buffers."""
 
     def __init__(self, config: InFlightConfig) -> None:
-        self._max = {True: config.reads_max, False: config.writes_max}
-        self._count = {True: 0, False: 0}
-        self._shared = {True: 0, False: 0}
-        """Those of `_count` that are not of the cluster's components."""
-        self._of_user: Counter[tuple[bool, str]] = Counter()
+        self._reads = _Seats(config.reads_max)
+        self._writes = _Seats(config.writes_max)
 
-    @contextmanager
-    def admitted(self, verb: str, user: User) -> Iterator[None]:
-        """Raises errors.TooManyRequests."""
-        reading, shared = verb in READING, not _is_component(user)
-        key, most = (reading, user.name), self._max[reading]
-        if self._of_user[key] >= most or (shared and self._shared[reading] >= USERS * most):
-            raise errors.TooManyRequests()
-        self._add(key, shared, 1)
-        try:
-            yield
-        finally:
-            self._add(key, shared, -1)
-            if not self._of_user[key]:
-                del self._of_user[key]
-
-    def _add(self, key: tuple[bool, str], shared: bool, change: int) -> None:
-        self._of_user[key] += change
-        self._count[key[0]] += change
-        self._shared[key[0]] += change * shared
+    def admitted(self, verb: str, user: User) -> AbstractContextManager[None]:
+        """Counts one request; entering raises errors.TooManyRequests."""
+        seats = self._reads if verb in READING else self._writes
+        return _Seat(seats, user.name, shared=not _is_component(user))
 
     @property
     def reads(self) -> int:
-        return self._count[True]
+        return sum(self._reads.of_user.values())
 
     @property
     def writes(self) -> int:
-        return self._count[False]
+        return sum(self._writes.of_user.values())
+
+
+@dataclass(slots=True)
+class _Seats:
+    """The reads in flight, or the writes."""
+
+    limit: int
+    """For one user."""
+    of_user: dict[str, int] = field(default_factory=dict)
+    shared: int = 0
+    """Those that are not of the cluster's components."""
+
+
+class _Seat(Struct, frozen=True):
+    seats: _Seats
+    user: str
+    shared: bool
+
+    def __enter__(self) -> None:
+        seats = self.seats
+        taken = seats.of_user.get(self.user, 0)
+        if taken >= seats.limit or (self.shared and seats.shared >= USERS * seats.limit):
+            raise errors.TooManyRequests()
+        seats.of_user[self.user] = taken + 1
+        seats.shared += self.shared
+
+    def __exit__(self, *exc_info: object) -> None:
+        seats = self.seats
+        seats.shared -= self.shared
+        if others := seats.of_user.pop(self.user) - 1:
+            seats.of_user[self.user] = others
 
 
 def _is_component(user: User) -> bool:
-    return bool(user.node_name) or MASTERS in user.groups or user.name.startswith(COMPONENTS)
+    return MASTERS in user.groups or user.name.startswith(COMPONENTS) or bool(user.node_name)

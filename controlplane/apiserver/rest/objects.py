@@ -1,10 +1,11 @@
 """The verbs of a resource: decodes a request, calls the registry, renders the result."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
 from functools import partial
 
 import orjson
+from msgspec import Struct
+from msgspec.structs import replace
 
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.access_control import AccessControl
@@ -51,8 +52,7 @@ SHOWN_MAX = 1000
 """Bytes of a patch that are repeated in the error it makes."""
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectRequest:
+class ObjectRequest(Struct, frozen=True):
     """One request for objects of a resource."""
 
     http: ApiRequest
@@ -220,7 +220,7 @@ class RestObjects:
     async def patch(self, request: ObjectRequest) -> ApiResponse:
         """A PATCH, of the object or of its status."""
         call = self.call(request, "PatchOptions")
-        if negotiation.media_type(request.http.header("content-type")) == PatchType.APPLY.value:
+        if negotiation.media_type(request.http.header("content-type")) == PatchType.APPLY:
             return await self._apply(request, call)
         change = await self.patch_change(request, call)
         updated = await self._registry.update(

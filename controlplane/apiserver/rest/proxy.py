@@ -13,6 +13,8 @@ from random import Random
 from typing import Protocol
 from urllib.parse import urlsplit
 
+from msgspec import structs
+
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Upgrade, UpgradeError
 from podling.aiokit.low_ports import actual_port
@@ -207,7 +209,7 @@ class RestProxy:
             finally:
                 await opened.__aexit__(None, None, None)
 
-        return replace(response, stream=write)
+        return structs.replace(response, stream=write)
 
     async def _rewritten(
         self, pieces: AsyncIterator[bytes], links: ProxiedLinks

@@ -8,10 +8,13 @@ makes into another one, as it does with every answer.
 """
 
 from collections.abc import Hashable, Iterable, Iterator
-from dataclasses import dataclass, replace
-from itertools import chain
+from dataclasses import replace
+from functools import lru_cache
+from itertools import chain, repeat
+from operator import attrgetter
 
 import orjson
+from msgspec import Struct, structs
 
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver import tables
@@ -40,8 +43,7 @@ SHAPED_PIECE = 25
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 
-@dataclass(frozen=True, slots=True)
-class Form:
+class Form(Struct, frozen=True):
     """The negotiated form of a response."""
 
     resource: Resource
@@ -74,11 +76,15 @@ def negotiate(accept: str, route: Route, resource: Resource) -> Accepted:
     part = resource.subresources.get(route.subresource)
     is_shown = part.kind in (resource.kind.kind, "Scale") if part else "get" in resource.verbs
     shapes = negotiation.OBJECT_SHAPES if is_shown else negotiation.ONLY_PLAIN
-    impossible = {YAML} if route.verb == "watch" else set()
-    if not protobuf_encoder.has_message(resource.kind.api_version, resource.kind.kind):
+    return negotiation.negotiate(accept, shapes, _media_types(resource.kind, route.verb == "watch"))
+
+
+@lru_cache(maxsize=1024)
+def _media_types(kind: Kind, is_watch: bool) -> tuple[str, ...]:
+    impossible = {YAML} if is_watch else set()
+    if not protobuf_encoder.has_message(kind.api_version, kind.kind):
         impossible.add(PROTOBUF)
-    media_types = tuple(one for one in negotiation.OBJECT_TYPES if one not in impossible)
-    return negotiation.negotiate(accept, shapes, media_types)
+    return tuple(one for one in negotiation.OBJECT_TYPES if one not in impossible)
 
 
 def render_object(form: Form, value: bytes) -> bytes:
@@ -98,12 +104,12 @@ def render_object(form: Form, value: bytes) -> bytes:
 def render_scale(form: Form, scale: Object) -> bytes:
     """The Scale of an object: it has columns of its own."""
     resource = replace(form.resource, printer=SCALES, conversion=None)
-    return render_object(replace(form, resource=resource), orjson.dumps(scale))
+    return render_object(structs.replace(form, resource=resource), orjson.dumps(scale))
 
 
 def render_list(form: Form, page: Page) -> Iterator[bytes]:
     """A list, piece by piece."""
-    values = (entry.value for entry in page.entries)
+    values = map(attrgetter("value"), page.entries)
     metadata: Object = {"resourceVersion": str(page.revision)}
     if page.continue_token:
         metadata["continue"] = page.continue_token
@@ -175,9 +181,12 @@ def _plain_items(kind: Kind, values: Iterable[bytes]) -> Iterator[bytes]:
         yield from map(b",".join, _chunks(values))
         return
     names = b'{"kind":"%b","apiVersion":"%b",' % (kind.kind.encode(), kind.api_version.encode())
-    start = len(names)
     for chunk in _chunks(values):
-        yield b",".join([b"{" + one[start:] if one.startswith(names) else one for one in chunk])
+        # `map` takes half the time of a loop. An object that lacks `names` loses only its brace.
+        unnamed = map(bytes.removeprefix, chunk, repeat(names))
+        rests = list(map(bytes.removeprefix, unnamed, repeat(b"{")))
+        rests[0] = b"{" + rests[0]
+        yield b",{".join(rests)
 
 
 def _converted(form: Form, values: Iterable[bytes]) -> Iterator[bytes]:

@@ -74,6 +74,8 @@ class RequestBody:
             if len(body) > bodies.MAX_BODY:
                 raise errors.RequestEntityTooLarge(limit=bodies.MAX_BODY)
             self._share.grow(len(body))
+            if request.content.at_eof():
+                break
         return bytes(body)
 
     async def pieces(self) -> AsyncIterator[bytes]:

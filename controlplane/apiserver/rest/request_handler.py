@@ -8,8 +8,9 @@ Every error becomes a `Status`. The transports (HTTP, in-process) have authentic
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import replace
 from typing import Protocol
+
+from msgspec.structs import replace
 
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.request import options, routes, warning_headers

@@ -8,9 +8,9 @@ Source: k8s.io/apiserver `endpoints/handlers/responsewriters` and the filters be
 
 import zlib
 from collections.abc import Callable
-from dataclasses import replace
 
 import orjson
+from msgspec.structs import replace
 
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.request import negotiation

@@ -12,10 +12,11 @@ and encoded again. Layout of keys and values: kube-apiserver's storage package.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any
 
 import orjson
+from msgspec import Struct
 
 from podling.controlplane.apiserver.storage.interface import KeyValue
 from podling.kube import protobuf
@@ -36,22 +37,25 @@ class Undecodable(ValueError):
     """A value in the store that is no Kubernetes object."""
 
 
-@dataclass(frozen=True, slots=True)
-class Encoded:
+class Encoded(Struct, frozen=True):
     """One object at one revision: its bytes, and beside them what it is selected by."""
 
     key: bytes
     """In the store."""
     revision: int
-    value: bytes = field(repr=False)
+    value: bytes
     """JSON, resourceVersion included."""
-    head: int = field(repr=False)
+    head: int
     """Where in `value` the text `"resourceVersion"` begins."""
-    labels: Mapping[str, str] = field(repr=False)
-    fields: Mapping[str, str] = field(repr=False)
+    labels: Mapping[str, str]
+    fields: Mapping[str, str]
     """Selectable fields of the kind."""
-    stored: bytes = field(default=b"", repr=False)
+    stored: bytes = b""
     """The value in the store, where clients see another; empty otherwise."""
+
+    def __repr__(self) -> str:
+        """Without the value, which may be a Secret."""
+        return f"Encoded({self.key!r}, {self.revision})"
 
     def at(self, revision: int) -> bytes:
         """The same object with another resourceVersion: what a DELETED event shows."""
@@ -77,13 +81,11 @@ def dump(obj: Object) -> bytes:
 
     Raises TypeError for values that JSON cannot express, such as integers beyond 64 bits.
     """
-    metadata = {
-        name: value
-        for name, value in (obj.get("metadata") or {}).items()
-        if name not in ("resourceVersion", "selfLink")
-    }
+    metadata = dict(obj.get("metadata") or ())
+    metadata.pop("resourceVersion", None)
+    metadata.pop("selfLink", None)
     head = {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": metadata}
-    return orjson.dumps({**head, **{name: obj[name] for name in obj if name not in head}})
+    return orjson.dumps({**head, **obj, **head})  # The first `head` gives the order.
 
 
 def load(kind: Kind, kv: KeyValue, restore: Restore | None = None) -> Object:
@@ -159,5 +161,6 @@ def is_current(kind: Kind, kv: KeyValue) -> bool:
     return kv.value.startswith(_head(kind.kind, kind.api_version))
 
 
+@lru_cache(maxsize=1024)
 def _head(kind: str, api_version: str) -> bytes:
     return f'{{"kind":"{kind}","apiVersion":"{api_version}","metadata":{{'.encode()

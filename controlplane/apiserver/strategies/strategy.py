@@ -22,14 +22,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from msgspec import Struct
+
 from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User
 from podling.kube.kinds import Kind
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
 
-@dataclass(frozen=True, slots=True)
-class WriteContext:
+class WriteContext(Struct, frozen=True):
     """What a strategy may know of the request besides the objects."""
 
     now: float

@@ -8,10 +8,10 @@ or later; one that wants to begin after 10 would miss event 11 and gets "too old
 import logging
 from collections import deque
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
 from itertools import islice
 from typing import Protocol
 
+from msgspec import Struct, field
 from sortedcontainers import SortedList
 
 from podling.controlplane.apiserver.resources.record import Resource
@@ -41,14 +41,16 @@ class FrameFormat(Protocol):
         """The bytes of one event about an object in JSON."""
 
 
-@dataclass(frozen=True, slots=True)
-class Change:
+class Change(Struct, frozen=True):
     """One event of one object. What watchers are sent is encoded once for all of them."""
 
     revision: int
     before: Encoded | None
     after: Encoded | None
-    _frames: dict[Hashable, bytes] = field(default_factory=dict, repr=False)
+    _frames: dict[Hashable, bytes] = field(default_factory=dict)
+
+    def __repr__(self) -> str:
+        return f"Change({self.revision}, {self.before}, {self.after})"
 
     def frame(self, change: str, form: FrameFormat) -> bytes:
         """The event as ADDED, MODIFIED or DELETED, in the form a watcher requested."""
@@ -78,8 +80,7 @@ class Change:
         return len(kept.value) if kept else 0
 
 
-@dataclass(frozen=True, slots=True)
-class Snapshot:
+class Snapshot(Struct, frozen=True):
     """Some objects of a kind, in order of keys, that later events do not change."""
 
     keys: Sequence[bytes]

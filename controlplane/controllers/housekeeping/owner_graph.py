@@ -9,19 +9,20 @@ Only uids count here. Whether a reference leads anywhere is `owner_lookup`'s to 
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
-from podling.kube.objects.meta import Object
 
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
+_NONE: frozenset[str] = frozenset()
+"""Shared by all nodes, since an empty set takes 216 bytes."""
 
 
-@dataclass(frozen=True, slots=True)
-class Node:
+class Node(Struct, frozen=True):
     """What is remembered of an object that owns or is owned."""
 
     kind: Kind
@@ -105,7 +106,7 @@ class OwnerGraph:
             if node != before:
                 self._put(node, before)
                 affected |= self._concerned(node, before)
-        return {uid for uid in affected if uid in self._nodes}
+        return affected and {uid for uid in affected if uid in self._nodes}
 
     def _concerned(self, node: Node, before: Node | None) -> set[str]:
         concerned = set()
@@ -140,17 +141,18 @@ class OwnerGraph:
 
 
 def _node(kind: Kind, key: str, obj: Mapping[str, Any]) -> Node:
-    references: list[Object] = meta.owner_references(obj)
+    owners, blocks = [], []
+    for reference in meta.owner_references(obj):
+        owners.append(reference.get("uid", ""))
+        if reference.get("blockOwnerDeletion"):
+            blocks.append(owners[-1])
+    finalizers = meta.finalizers(obj)
     return Node(
         kind=kind,
         key=key,
         uid=meta.uid(obj),
-        owners=tuple(reference.get("uid", "") for reference in references),
-        blocks=frozenset(
-            reference.get("uid", "")
-            for reference in references
-            if reference.get("blockOwnerDeletion")
-        ),
+        owners=tuple(owners),
+        blocks=frozenset(blocks) or _NONE,
         deleting=meta.is_deleting(obj),
-        finalizers=frozenset(meta.finalizers(obj)),
+        finalizers=frozenset(finalizers) or _NONE,
     )

@@ -13,7 +13,9 @@ from podling.launcher.storage_socket.messages import Kind
 class FrameWriter:
     """Keeps the order of frames; those for a transport that is closing are dropped."""
 
-    def __init__(self, transport: asyncio.WriteTransport) -> None:
+    def __init__(self, transport: asyncio.WriteTransport, batch_max: int | None = None) -> None:
+        """`batch_max` frames are sent without waiting for the end of the pass."""
+        self._batch_max = batch_max
         self._transport = transport
         self._frames: list[bytes] = []
 
@@ -21,8 +23,10 @@ class FrameWriter:
         if not self._frames:
             asyncio.get_running_loop().call_soon(self._flush)
         self._frames.append(messages.frame(call, kind, payload))
+        if len(self._frames) == self._batch_max:
+            self._flush()
 
     def _flush(self) -> None:
         frames, self._frames = self._frames, []
-        if not self._transport.is_closing():
+        if frames and not self._transport.is_closing():
             self._transport.write(b"".join(frames))

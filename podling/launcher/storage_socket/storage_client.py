@@ -26,6 +26,9 @@ from podling.launcher.storage_socket.messages import HEADER, Kind
 
 TIMEOUT = 10.0
 """Seconds after which a call has failed; the store gives up before that, and says why."""
+BATCH_MAX = 8
+"""Calls in one write. Without a limit all clients fall into step, and the API server is idle while
+the store works and syncs: a third of the time with 16 writers."""
 RETRY_FIRST, RETRY_CAP = 0.005, 0.1
 """Seconds between attempts to connect: the store reads its log before it listens."""
 
@@ -239,7 +242,7 @@ class Calls(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
-        self._writer = FrameWriter(self._transport)
+        self._writer = FrameWriter(self._transport, BATCH_MAX)
 
     def connection_lost(self, exc: Exception | None) -> None:
         for _, future in self._waiting.values():

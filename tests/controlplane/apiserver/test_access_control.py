@@ -1,9 +1,9 @@
 """What callers may do follows from roles, bindings and pods, at once and on every server."""
 
 from collections.abc import AsyncIterator
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, NODES, User
 from podling.kube.objects.meta import Object

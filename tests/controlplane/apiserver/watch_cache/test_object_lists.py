@@ -265,7 +265,7 @@ async def test_many_requests_at_once_are_asked_to_come_again() -> None:
     config = ApiCoreConfig(podling_version="t", service_range="127.9.0.0/18")
     async with running_api(config=config) as api:
         with api.core.in_flight.admitted("list", api.user):
-            api.core.in_flight._max[True] = 1
+            api.core.in_flight._reads.limit = 1
             reply = await api.get(CONFIG_MAPS)
         assert (reply.status, reply.headers["Retry-After"]) == (429, "1")
         assert (await api.get(CONFIG_MAPS)).status == 200
