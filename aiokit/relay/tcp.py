@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import cast
 
 from podling.aiokit.low_ports import actual_port
-from podling.aiokit.relay.destinations import Address, Destinations, SourceSockets
+from podling.aiokit.relay.destinations import Address, Destinations, Outbound
 from podling.aiokit.tasks import TaskSet
 
 DIAL_SECONDS = 2.0
@@ -99,12 +99,12 @@ class ClientSide(_Side):
     def __init__(
         self,
         destinations: Destinations,
-        sources: SourceSockets,
+        outbound: Outbound,
         dials: TaskSet,
         ended: "Callable[[ClientSide], None]",
     ) -> None:
         self._destinations = destinations
-        self._sources = sources
+        self._outbound = outbound
         self._dials = dials
         self._ended_callback = ended
         self._dial: asyncio.Task[None] | None = None
@@ -119,7 +119,8 @@ class ClientSide(_Side):
         if client is None:  # reset before it was accepted
             self.transport.abort()
         else:
-            self._dial = self._dials.spawn(self._connect(client[0]), name="dial")
+            called = transport.get_extra_info("sockname")[0]
+            self._dial = self._dials.spawn(self._connect(client[0], called), name="dial")
 
     def data_received(self, data: bytes) -> None:
         if self.peer is None and self.transport is not None:
@@ -144,19 +145,20 @@ class ClientSide(_Side):
         if self.transport is not None:
             reset(self.transport)
 
-    async def _connect(self, client: str) -> None:
+    async def _connect(self, client: str, called: str) -> None:
         loop = asyncio.get_running_loop()
         for endpoint in self._destinations.order(client, loop.time()):
-            if await self._try(client, endpoint):
+            if await self._try(client, called, endpoint):
                 self._destinations.connected(client, endpoint, loop.time())
                 return
         self.abort()
 
-    async def _try(self, client: str, endpoint: Address) -> bool:
+    async def _try(self, client: str, called: str, endpoint: Address) -> bool:
         upstream = _Side()
         upstream.peer = self
         try:
-            await dial(upstream, endpoint, self._sources(socket.SOCK_STREAM, client, endpoint[0]))
+            source = self._outbound.source(socket.SOCK_STREAM, client, called, endpoint[0])
+            await dial(upstream, self._outbound.address(endpoint, "TCP"), source)
         except OSError:
             upstream.peer = None
             return False

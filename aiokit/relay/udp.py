@@ -11,8 +11,7 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from podling.aiokit.addresses import family_of
-from podling.aiokit.low_ports import actual_port
-from podling.aiokit.relay.destinations import Address, Destinations, SourceSockets
+from podling.aiokit.relay.destinations import Address, Destinations, Outbound
 
 IDLE_SECONDS = 120.0
 """As conntrack's for a UDP stream. A flow ends after one to two such periods of silence."""
@@ -38,11 +37,11 @@ class UdpRelay:
     """Serves a bound, non-blocking socket from now until `close`, which closes it."""
 
     def __init__(
-        self, listener: socket.socket, destinations: Destinations, sources: SourceSockets
+        self, listener: socket.socket, destinations: Destinations, outbound: Outbound
     ) -> None:
         self._listener = listener
         self._destinations = destinations
-        self._sources = sources
+        self._outbound = outbound
         self._flows: OrderedDict[Address, _Flow] = OrderedDict()
         self._loop = asyncio.get_running_loop()
         self._timer = self._loop.call_later(IDLE_SECONDS, self._expire)
@@ -94,12 +93,13 @@ class UdpRelay:
             return None
         if len(self._flows) >= FLOWS_MAX:
             self._end(next(iter(self._flows.values())))
-        host, port = endpoints[0]
-        upstream = self._sources(socket.SOCK_DGRAM, client[0], host)
+        host, port = self._outbound.address(endpoints[0], "UDP")
+        local = next((socket.inet_ntoa(info[8:]) for _, _, info in called), "")
+        upstream = self._outbound.source(socket.SOCK_DGRAM, client[0], local, host)
         upstream = upstream or socket.socket(family_of(host), socket.SOCK_DGRAM)
         try:
             upstream.setblocking(False)
-            upstream.connect((host, actual_port(host, port)))
+            upstream.connect((host, port))
         except OSError:
             upstream.close()
             raise

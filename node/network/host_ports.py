@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import actual_port
-from podling.aiokit.relay.destinations import OneDestination, SourceSockets
+from podling.aiokit.relay.destinations import OneDestination, Outbound, SourceSockets
 from podling.aiokit.relay.relays import Relays, Serving
 
 ANY = "0.0.0.0"
@@ -26,7 +26,7 @@ class HostPorts:
     def __init__(self, node_address: str, sources: SourceSockets) -> None:
         """`node_address`: empty if all addresses of the machine are the node's."""
         self._node_address = node_address or ANY
-        self._sources = sources
+        self._outbound = Outbound(sources)
         self._serving: dict[str, list[Serving]] = {}
         self._relays = Relays("host-ports")
 
@@ -41,7 +41,7 @@ class HostPorts:
                 text = f"cannot open hostPort {address}:{host_port}/{protocol}: {error.strerror}"
                 raise OSError(error.errno, text) from None
             destination = OneDestination((pod, container_port))
-            serving = await self._relays.serve(listener, destination, self._sources)
+            serving = await self._relays.serve(listener, destination, self._outbound)
             self._serving.setdefault(sandbox_id, []).append(serving)
 
     def release(self, sandbox_id: str) -> None:

@@ -22,7 +22,9 @@ from podling.proxy.dns.wire import NotAQuery, Query
 
 log = logging.getLogger(__name__)
 
-CACHE_MAX = 10_000
+CACHE_BYTES = 4 << 20
+STREAMS_MAX = 256
+"""TCP connections; the oldest makes room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
 
 
@@ -51,10 +53,11 @@ class DnsServer:
         self._upstream = upstream
         self._zone: records.Zone | None = None
         self._cache: dict[tuple[bytes, bool], bytes] = {}
+        self._cache_bytes = 0
         self._tasks = TaskSet(self.name, on_death)
         self._udp: asyncio.BaseTransport | None = None
         self._tcp: asyncio.Server | None = None
-        self._streams: set[asyncio.StreamWriter] = set()
+        self._streams: dict[asyncio.StreamWriter, None] = {}
 
     async def start(self) -> None:
         """Bind; raises OSError. Until the Services are known, queries of the zone are refused."""
@@ -88,10 +91,14 @@ class DnsServer:
         query = wire.decode(data)
         if isinstance(query, bytes):
             return query
-        encoded = self._encode(data, query, stream=stream)
+        try:
+            encoded = self._encode(data, query, stream=stream)
+        except dns.exception.DNSException:  # such as an externalName with too long a label
+            return wire.refusal(data, dns.rcode.SERVFAIL)
         if encoded is not None and self._zone is not None:
-            if len(self._cache) >= CACHE_MAX:
-                self._cache.clear()
+            if self._cache_bytes >= CACHE_BYTES:
+                self._cache, self._cache_bytes = {}, 0
+            self._cache_bytes += len(data) + len(encoded)
             self._cache[key] = encoded[2:]
         return encoded
 
@@ -132,7 +139,7 @@ class DnsServer:
 
     def _forget(self, _: str) -> None:
         self._zone = None
-        self._cache.clear()
+        self._cache, self._cache_bytes = {}, 0
 
     async def _ask_upstream(self, data: bytes, *, stream: bool) -> bytes:
         """All of the answer, or the rest of it where an alias leads out of the zone."""
@@ -140,9 +147,9 @@ class DnsServer:
             query = wire.decode(data)
             found = None if isinstance(query, bytes) else self._answer(query)
             if isinstance(query, bytes) or found is None:
-                return await self._upstream.ask(data)
+                return await self._upstream.ask(data, whole=stream)
             if found.alias:
-                response = await self._upstream.ask(wire.question(query, found.alias))
+                response = await self._upstream.ask(wire.question(query, found.alias), whole=True)
                 found = wire.continued(found, response)
             return self._whole(query, found, stream=stream)
         except (UpstreamError, dns.exception.DNSException) as error:
@@ -153,7 +160,11 @@ class DnsServer:
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         """Queries over TCP, each behind its length (RFC 1035, section 4.2.2)."""
-        self._streams.add(writer)
+        if len(self._streams) >= STREAMS_MAX:
+            oldest = next(iter(self._streams))
+            del self._streams[oldest]
+            oldest.transport.abort()
+        self._streams[writer] = None
         try:
             while True:
                 async with asyncio.timeout(STREAM_IDLE_SECONDS):
@@ -167,7 +178,9 @@ class DnsServer:
         except (NotAQuery, TimeoutError, OSError, asyncio.IncompleteReadError):
             pass  # a silent, closed or malformed connection is dropped
         finally:
-            self._streams.discard(writer)
+            self._streams.pop(writer, None)
+            if writer.transport.get_write_buffer_size():  # It does not read.
+                writer.transport.abort()
             writer.close()
 
 

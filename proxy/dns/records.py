@@ -92,7 +92,8 @@ def read_service(service: Object) -> ServiceFacts:
 
 def read_slice(endpoint_slice: Object) -> SliceFacts:
     endpoints: dict[bool, set[NamedEndpoint]] = {True: set(), False: set()}
-    for endpoint in endpoint_slice.get("endpoints") or ():
+    ipv4 = endpoint_slice.get("addressType") == "IPv4"
+    for endpoint in (ipv4 and endpoint_slice.get("endpoints")) or ():
         ready = (endpoint.get("conditions") or {}).get("ready", True) is not False
         for address in endpoint.get("addresses") or ():
             name = endpoint.get("hostname") or address.replace(".", "-")

@@ -1,6 +1,7 @@
 """Asks other DNS servers what is not of the cluster's zone: bytes in, bytes out."""
 
 import asyncio
+import contextlib
 import ipaddress
 from collections.abc import Sequence
 from pathlib import Path
@@ -10,6 +11,8 @@ ASK_SECONDS = 2.0
 """How long one server may take before the next is asked."""
 IN_FLIGHT_MAX = 1000
 PORT = 53
+TRUNCATED = 0x0200
+"""The flag TC (RFC 1035, section 4.1.1)."""
 
 
 class UpstreamError(Exception):
@@ -43,18 +46,27 @@ class Upstream:
         self._port = port
         self._places = asyncio.Semaphore(IN_FLIGHT_MAX)
 
-    async def ask(self, query: bytes) -> bytes:
-        """The first answer to `query`; raises UpstreamError."""
+    async def ask(self, query: bytes, *, whole: bool) -> bytes:
+        """The first answer; with `whole`, over TCP if it was truncated. Raises UpstreamError."""
         if self._places.locked():
             raise UpstreamError("too many queries in flight")
         async with self._places:
             for server in self._servers:
                 try:
                     async with asyncio.timeout(ASK_SECONDS):
-                        return await self._ask(server, query)
-                except (OSError, TimeoutError):
+                        answer = await self._ask(server, query)
+                        if whole and int.from_bytes(answer[2:4]) & TRUNCATED:
+                            return await self._ask_over_tcp(server, query)
+                        return answer
+                except (OSError, EOFError):
                     continue
         raise UpstreamError(f"none of {', '.join(self._servers) or 'no servers'} answers")
+
+    async def _ask_over_tcp(self, server: str, query: bytes) -> bytes:
+        reader, writer = await asyncio.open_connection(server, self._port)
+        with contextlib.closing(writer):
+            writer.write(len(query).to_bytes(2) + query)
+            return await reader.readexactly(int.from_bytes(await reader.readexactly(2)))
 
     async def _ask(self, server: str, query: bytes) -> bytes:
         loop = asyncio.get_running_loop()

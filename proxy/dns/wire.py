@@ -20,6 +20,10 @@ HEADER = 12
 UDP_MAX = 512
 """Bytes of a UDP answer to a client that does not offer more (RFC 1035, 2.3.4)."""
 STREAM_MAX = 65535
+QUERY_MAX = 1232
+"""Bytes. A longer query has no use but to cost time to parse, and memory as a key of the cache."""
+EDNS_MAX = 4096
+"""Bytes of a UDP answer, whatever the client offers: its address may be forged."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +46,8 @@ def decode(data: bytes) -> Query | bytes:
         raise NotAQuery
     if (data[2] >> 3) & 0x0F != dns.opcode.QUERY:
         return refusal(data, dns.rcode.NOTIMP)
+    if len(data) > QUERY_MAX:
+        return refusal(data, dns.rcode.FORMERR)
     try:
         message = dns.message.from_wire(data, ignore_trailing=True)
     except dns.exception.DNSException:
@@ -104,7 +110,7 @@ def continued(answer: Answer, response: bytes) -> Answer:
 
 def udp_size(query: Query) -> int:
     """How large a UDP answer this client takes."""
-    return max(UDP_MAX, query.message.payload)
+    return max(UDP_MAX, min(query.message.payload, EDNS_MAX))
 
 
 def _add(section: list[dns.rrset.RRset], record: Record) -> None:

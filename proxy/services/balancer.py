@@ -64,14 +64,15 @@ class Balancer:
 
     def order(self, client: str, now: float) -> tuple[Endpoint, ...]:
         """The endpoints to try for a connection from `client`, best first; maybe none."""
-        candidates = self.route.endpoints
-        if not candidates or not self.route.admits(client):
+        route = self.route.for_client(client)
+        candidates = route.endpoints
+        if not candidates or not route.admits(client):
             return ()
-        if self.route.affinity_seconds and (own := self.affinities.find(self.route, client, now)):
+        if route.affinity_seconds and (own := self.affinities.find(route, client, now)):
             start = candidates.index(own)
         else:
             start = self._next % len(candidates)
-            self._next = start + 1
+            self._next = self._next + 1 if self.route.by_client else start + 1
             self.connected(client, candidates[start], now)  # for its parallel connections
         return candidates[start:] + candidates[:start]
 

@@ -13,6 +13,7 @@ from typing import Protocol
 
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
+from podling.aiokit.relay.destinations import Outbound, PortMap
 from podling.aiokit.relay.relays import Relays, Serving
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
 from podling.proxy.services.routing_table import Frontend, Route, Table
@@ -22,6 +23,7 @@ class ProxySockets(Protocol):
     """What a proxy gets from its machine, and may share with the proxies of other nodes there."""
 
     affinities: Affinities
+    ports: PortMap
 
     async def listen(self, frontend: Frontend) -> socket.socket:
         """A listening socket, non-blocking; raises OSError."""
@@ -38,6 +40,7 @@ class OwnSockets:
 
     def __init__(self) -> None:
         self.affinities = Affinities(memoryview(bytearray(AFFINITY_BYTES)))
+        self.ports: PortMap = {}
 
     async def listen(self, frontend: Frontend) -> socket.socket:
         return addresses.listen(*frontend)
@@ -74,6 +77,9 @@ class Listeners:
         """Open, close and re-route. False if a socket could not be opened: apply again later."""
         wanted = {frontend: route for frontend, route in table.items() if route.endpoints}
         self._reported = {problem for problem in self._reported if problem[0] in table}
+        for frontend, route in table.items():
+            if route.problem:
+                self._report(frontend, route, "AddressRefused", route.problem)
         for frontend, listener in list(self._open.items()):
             if frontend in wanted:
                 listener.balancer.route = wanted[frontend]
@@ -106,8 +112,8 @@ class Listeners:
 
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
         balancer = Balancer(route, self._sockets.affinities)
-        sources = partial(self._source_socket, frontend, balancer)
-        serving = await self._relays.serve(await self._sockets.listen(at), balancer, sources)
+        outbound = Outbound(partial(self._source_socket, frontend, balancer), self._sockets.ports)
+        serving = await self._relays.serve(await self._sockets.listen(at), balancer, outbound)
         self._open[frontend] = _Listener(balancer, at, serving)
 
     def _source_socket(

@@ -14,7 +14,7 @@ missing from the table and nothing else is.
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -32,6 +32,12 @@ class ProxyNode(NamedTuple):
     name: str
     address: str
     """Where its node ports are."""
+    own_machine: bool = False
+    """False: the nodes are on one machine, and any proxy may accept any node's connections."""
+    reserved_ports: tuple[int, ...] = ()
+    """At `address`, for Podling's own servers."""
+    reserved_networks: tuple[Network, ...] = ()
+    """Of pods, cluster IPs and DNS."""
 
 
 class Frontend(NamedTuple):
@@ -69,6 +75,15 @@ class Route:
     """externalTrafficPolicy Local: the endpoints are this node's, and see the client's address."""
     source_ranges: tuple[Network, ...] = ()
     """loadBalancerSourceRanges: the clients that are served; none: all."""
+    by_client: "tuple[tuple[Network, Route], ...]" = ()
+    """internalTrafficPolicy Local on a shared machine: the route for the clients of each node."""
+    chosen_by: Literal["", "spec", "status"] = ""
+    """The frontend is an external IP (spec) or a load balancer's (status); empty: allocated."""
+    problem: str = ""
+    """Why the frontend or some of its endpoints are not served."""
+
+    def for_client(self, client: str) -> "Route":
+        return next((route for own, route in self.by_client if ip_address(client) in own), self)
 
     def admits(self, client: str) -> bool:
         ranges = self.source_ranges
@@ -109,6 +124,8 @@ class Service(NamedTuple):
     affinity_seconds: int
     local: bool
     """Whether its externalTrafficPolicy is Local."""
+    internally_local: bool
+    """Whether its internalTrafficPolicy is."""
     health_check_port: int
     source_ranges: tuple[Network, ...]
 
@@ -126,6 +143,18 @@ class PortEndpoints(NamedTuple):
 
 #: By key of the Service.
 Slices = Mapping[str, list[PortEndpoints]]
+
+
+#: Name of a node -> where its connections come from.
+NodeNetworks = Mapping[str, tuple[Network, ...]]
+
+
+def read_node(node: Object) -> tuple[str, tuple[Network, ...]]:
+    """Its name, with its pod ranges and its own addresses."""
+    reported = (node.get("status") or {}).get("addresses") or ()
+    own = [one["address"] for one in reported if one["type"] == "InternalIP"]
+    ranges = (node.get("spec") or {}).get("podCIDRs") or ()
+    return meta.name(node), tuple(map(ip_network, (*ranges, *own)))
 
 
 def read_service(service: Object) -> Service:
@@ -146,6 +175,7 @@ def read_service(service: Object) -> Service:
         ),
         affinity_seconds=_affinity(spec),
         local=spec.get("externalTrafficPolicy") == "Local",
+        internally_local=spec.get("internalTrafficPolicy") == "Local",
         health_check_port=spec.get("healthCheckNodePort") or 0,
         source_ranges=tuple(ip_network(cidr.strip(), strict=False) for cidr in ranges),
     )
@@ -177,22 +207,30 @@ def by_service(slices: Iterable[list[PortEndpoints]]) -> Slices:
     return grouped
 
 
-def build(services: Iterable[Service], slices: Slices, node: ProxyNode) -> Table:
-    """The table of one node's proxy. An external IP never displaces what the cluster allocated."""
+def build(
+    services: Iterable[Service], slices: Slices, node: ProxyNode, nodes: NodeNetworks
+) -> Table:
+    """The table of one node's proxy. No other address displaces what the API server allocated.
+
+    `nodes` is needed only for internalTrafficPolicy Local on a shared machine.
+    """
+    balanced: dict[Frontend, Route] = {}
     allocated: dict[Frontend, Route] = {}
     chosen: dict[Frontend, Route] = {}
     for service in services:
         for port in service.ports:
-            inside, outside = _routes(service, port, slices, node)
+            inside, outside = _routes(service, port, slices, node, nodes)
             for frontend in _frontends(service.cluster_ips, port):
                 allocated[frontend] = inside
             if port.node_port:
                 allocated[Frontend(node.address, port.node_port, port.protocol)] = outside
             for frontend in _frontends(service.load_balancer_ips, port):
-                allocated[frontend] = replace(outside, source_ranges=service.source_ranges)
+                balanced[frontend] = replace(
+                    outside, chosen_by="status", source_ranges=service.source_ranges
+                )
             for frontend in _frontends(service.external_ips, port):
-                chosen[frontend] = outside
-    return chosen | allocated
+                chosen[frontend] = replace(outside, chosen_by="spec")
+    return chosen | balanced | allocated
 
 
 def health_checks(services: Iterable[Service], slices: Slices, node: str) -> dict[int, HealthCheck]:
@@ -213,7 +251,7 @@ def ready_nodes(service: Service, slices: Slices) -> list[str]:
 
 
 def _routes(
-    service: Service, port: ServicePort, slices: Slices, node: ProxyNode
+    service: Service, port: ServicePort, slices: Slices, node: ProxyNode, nodes: NodeNetworks
 ) -> tuple[Route, Route]:
     """That of the cluster IP, and that of traffic from outside."""
     behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
@@ -226,14 +264,20 @@ def _routes(
         draining=tuple(sorted(draining)),
         affinity_seconds=service.affinity_seconds,
     )
-    if not service.local:
-        return route, route
-    return route, replace(
-        route,
-        ready=tuple(one for one in route.ready if ready[one] == node.name),
-        draining=tuple(one for one in route.draining if draining[one] == node.name),
-        local=True,
-    )
+
+    def on(name: str) -> Route:
+        return replace(
+            route,
+            ready=tuple(one for one in route.ready if ready[one] == name),
+            draining=tuple(one for one in route.draining if draining[one] == name),
+        )
+
+    inside = route
+    if service.internally_local and node.own_machine:
+        inside = on(node.name)
+    elif service.internally_local:
+        inside = replace(route, by_client=tuple((own, on(n)) for n in nodes for own in nodes[n]))
+    return inside, replace(on(node.name), local=True) if service.local else route
 
 
 def _frontends(addresses: Iterable[str], port: ServicePort) -> Iterator[Frontend]:

@@ -11,7 +11,8 @@ from podling.kube.control.informer import Informer, InformerFactory
 from podling.proxy.services import routing_table
 from podling.proxy.services.health_checks import HealthChecks
 from podling.proxy.services.listeners import Listeners, ProxySockets
-from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.services.routing_table import NodeNetworks, ProxyNode
+from podling.proxy.services.unsafe_addresses import without_unsafe
 
 log = logging.getLogger(__name__)
 
@@ -37,6 +38,8 @@ class ServiceProxy:
     ) -> None:
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
+        self._informers = informers
+        self._nodes: Informer | None = None
         self._node = node
         self._events = events
         self._listeners = Listeners(sockets, self._report)
@@ -68,10 +71,21 @@ class ServiceProxy:
 
     async def _apply(self) -> bool:
         services = list(self._services.read(routing_table.read_service))
+        by_client = not self._node.own_machine and any(one.internally_local for one in services)
+        nodes = await self._node_networks() if by_client else {}
         slices = routing_table.by_service(self._slices.read(routing_table.read_slice))
-        listening = await self._listeners.apply(routing_table.build(services, slices, self._node))
+        table = routing_table.build(services, slices, self._node, nodes)
+        listening = await self._listeners.apply(without_unsafe(table, self._node))
         checks = routing_table.health_checks(services, slices, self._node.name)
         return await self._health_checks.apply(checks) and listening
+
+    async def _node_networks(self) -> NodeNetworks:
+        """Nodes are watched only once a Service needs them."""
+        if self._nodes is None:
+            self._nodes = self._informers.informer(kinds.NODE, label_selector="!podling.io/hollow")
+            self._nodes.subscribe(lambda _: self._changed.set())
+            await self._nodes.wait_synced()
+        return dict(self._nodes.read(routing_table.read_node))
 
     def _report(self, key: str, reason: str, text: str) -> None:
         log.warning("service %s: %s", key, text)

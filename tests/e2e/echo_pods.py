@@ -46,7 +46,7 @@ def pod(name: str, node: str, port: int, host_port: int = 0, **spec: Any) -> dic
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {"name": name, "labels": {"name": name, "app": "echo"}},
+        "metadata": {"name": name, "labels": {"name": name, "app": "echo", "port": str(port)}},
         "spec": {"nodeName": node, "containers": [container], **spec},
     }
 

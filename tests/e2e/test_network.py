@@ -1,5 +1,6 @@
 """The pod network of a whole cluster, with network namespaces and in loopback mode."""
 
+import contextlib
 import json
 import os
 import re
@@ -36,6 +37,7 @@ OBJECTS = [
     *(pod(f"host-{n}", f"node-{n}", HOST_NETWORK_PORT, hostNetwork=True) for n in (1, 2)),
     service("a", PORT, type="NodePort"),
     service("b", PORT, type="LoadBalancer", externalTrafficPolicy="Local"),
+    service("near", PORT, selector={"port": str(PORT)}, internalTrafficPolicy="Local"),
     service("sticky", PORT, selector={"app": "echo"}, sessionAffinity="ClientIP"),
 ]
 
@@ -113,6 +115,19 @@ def test_a_local_load_balancer_keeps_the_caller_and_stays_on_its_node(network: N
     with pytest.raises(urllib.error.HTTPError, match="503") as raised:
         urllib.request.urlopen(without, timeout=30)
     raised.value.close()
+
+
+def test_an_internally_local_service_stays_on_the_callers_node(network: Network) -> None:
+    address = network.services["near"]["spec"]["clusterIP"]
+
+    def answering() -> set[str]:
+        with contextlib.suppress(Exception):  # A proxy may not know the endpoint yet.
+            return {
+                line.split()[0] for line in network.run("b", CLIENT, *[f"{address}:{PORT}"] * 8)
+            }
+        return set()
+
+    eventually(lambda: answering() == {"b"}, 60, lambda: str(answering()))
 
 
 def test_all_proxies_keep_a_client_with_its_pod(network: Network) -> None:

@@ -1,5 +1,7 @@
 """Service. Cluster addresses and node ports themselves are allocated by the registry."""
 
+from collections.abc import Iterator
+
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.filling import fill, fill_zero, items, section
 from podling.controlplane.apiserver.strategies.rules import value_at
@@ -22,6 +24,10 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
 AFFINITY_SECONDS = 3 * 3600
+TOPOLOGY_ANNOTATIONS = (
+    "service.kubernetes.io/topology-mode",
+    "service.kubernetes.io/topology-aware-hints",
+)
 
 _FAMILY_FIELDS = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy")
 
@@ -67,9 +73,10 @@ class ServiceStrategy(BaseStrategy):
 
     def warnings(self, obj: Object) -> list[str]:
         spec = obj.get("spec") or {}
-        if spec.get("clusterIP") == HEADLESS and spec.get("sessionAffinity") == "ClientIP":
+        headless = spec.get("clusterIP") == HEADLESS
+        if headless and spec.get("sessionAffinity") == "ClientIP":
             return ["spec.SessionAffinity is ignored for headless services"]
-        return []
+        return [] if headless or spec.get("type") == EXTERNAL_NAME else list(_not_proxied(obj))
 
     def validate(self, obj: Object) -> list[FieldError]:
         return [*super().validate(obj), *validate_service_spec(obj.get("spec") or {})]
@@ -82,6 +89,19 @@ class ServiceStrategy(BaseStrategy):
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
         return super().validate_status(new, old) + validate_service_status(new)
+
+
+def _not_proxied(service: Object) -> Iterator[str]:
+    """What Podling's service proxy does not do."""
+    for index, port in enumerate(value_at(service, "spec.ports") or ()):
+        if port.get("protocol") == "SCTP":
+            yield f"spec.ports[{index}]: Podling does not proxy SCTP; this port gets no traffic"
+    ignored = "Podling ignores topology; traffic is spread over all endpoints"
+    if value_at(service, "spec.trafficDistribution"):
+        yield f"spec.trafficDistribution: {ignored}"
+    for key in TOPOLOGY_ANNOTATIONS:
+        if (value_at(service, "metadata.annotations") or {}).get(key) in ("Auto", "auto"):
+            yield f"metadata.annotations[{key}]: {ignored}"
 
 
 def _default_affinity(spec: Object) -> None:

@@ -13,8 +13,8 @@ _STATES = {"TCP": (socket.IPPROTO_TCP, 1 << 10), "UDP": (socket.IPPROTO_UDP, 1 <
 _MAPPED = bytes(10) + b"\xff\xff"
 
 
-def listening() -> Iterator[tuple[str, int, str]]:
-    """IPv4 address, port and protocol of each; one on all addresses of IPv6 counts as 0.0.0.0."""
+def listening() -> Iterator[tuple[str, int, str, int]]:
+    """IPv4 address, port, protocol and inode of each; all addresses of IPv6 count as 0.0.0.0."""
     with netlink.connect(netlink.SOCK_DIAG) as connection:
         for protocol, (number, states) in _STATES.items():
             for family in (socket.AF_INET, socket.AF_INET6):
@@ -22,17 +22,24 @@ def listening() -> Iterator[tuple[str, int, str]]:
                 message = netlink.Message(_BY_FAMILY, netlink.DUMP, query)
                 try:
                     replies = netlink.request(connection, "list sockets", message)
-                    found = [(reply[8:24], int.from_bytes(reply[4:6])) for reply in replies]
+                    found = [
+                        (
+                            reply[8:24],
+                            int.from_bytes(reply[4:6]),
+                            struct.unpack_from("=I", reply, 68)[0],
+                        )
+                        for reply in replies
+                    ]
                 except FileNotFoundError:  # a kernel without this protocol's diag module
                     found = list(_from_proc(protocol, family, states))
-                for address, port in found:
+                for address, port, inode in found:
                     if family == socket.AF_INET:
-                        yield socket.inet_ntoa(address[:4]), port, protocol
+                        yield socket.inet_ntoa(address[:4]), port, protocol, inode
                     elif address.startswith(_MAPPED) or not any(address):
-                        yield socket.inet_ntoa(address[12:]), port, protocol
+                        yield socket.inet_ntoa(address[12:]), port, protocol, inode
 
 
-def _from_proc(protocol: str, family: int, states: int) -> Iterator[tuple[bytes, int]]:
+def _from_proc(protocol: str, family: int, states: int) -> Iterator[tuple[bytes, int, int]]:
     """Slower, as it has all connections too; addresses are 32-bit words in native byte order."""
     path = f"/proc/net/{protocol.lower()}{'6' if family == socket.AF_INET6 else ''}"
     with contextlib.suppress(FileNotFoundError), open(path) as table:
@@ -40,4 +47,4 @@ def _from_proc(protocol: str, family: int, states: int) -> Iterator[tuple[bytes,
             if 1 << int(row[3], 16) & states:
                 words, _, port = row[1].partition(":")
                 numbers = [int(words[at : at + 8], 16) for at in range(0, len(words), 8)]
-                yield struct.pack(f"={len(numbers)}I", *numbers), int(port, 16)
+                yield struct.pack(f"={len(numbers)}I", *numbers), int(port, 16), int(row[9])

@@ -11,7 +11,8 @@ import logging
 import socket
 import struct
 from collections import OrderedDict
-from collections.abc import Set
+from collections.abc import Callable, Set
+from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv4Address
 from typing import cast
@@ -31,6 +32,24 @@ PING_SECONDS = 1.0
 PINGS_MISSED = 8
 """Then the link ends, and with it its mirrors: Services go to the endpoints that are left."""
 UDP_CLIENTS_MAX = 4096
+LISTENERS_MAX = 8192
+STREAMS_MAX = 16384
+"""Each takes a descriptor of the agent, which its kubelet needs, too."""
+UNREAD_FRAMES_MAX = 100_000
+"""Sent while the link is congested; more means that the peer only writes."""
+
+
+@dataclass(frozen=True, slots=True)
+class LinkDependencies:
+    """What the links of a node share."""
+
+    own: Peer
+    revoked_groups: Set[str]
+    moved_ports: dict[Listener, int]
+    redirected: bool
+    """Whether this node's pods get their own address when they bind all."""
+    before_data: Callable[[], None]
+    on_problem: OnProblem
 
 
 class Link(asyncio.Protocol):
@@ -38,19 +57,20 @@ class Link(asyncio.Protocol):
 
     _transport: asyncio.Transport
 
-    def __init__(
-        self, own: Peer, peer: Peer, revoked_groups: Set[str], on_problem: OnProblem
-    ) -> None:
-        self._revoked_groups = revoked_groups
-        self._groups: set[str] = set()
-        self._own = own
+    def __init__(self, peer: Peer, node: LinkDependencies) -> None:
+        self._node = node
         self._peer = peer
-        self._on_problem = on_problem
+        self._groups: set[str] = set()
+        self._congested = False
+        self._unread_frames = 0
+        self._held: list[Stream] = []
         self._decoder = frames.Decoder()
-        self._mirrors = Mirrors(self._call, self._send_datagram)
+        self._mirrors = Mirrors(
+            self._call, self._send_datagram, node.moved_ports, move_all=not node.redirected
+        )
         self._announced: frozenset[Listener] = frozenset()
         self._streams: dict[int, Stream] = {}
-        self._numbers = itertools.count(1 if own.name < peer.name else 2, 2)
+        self._numbers = itertools.count(1 if node.own.name < peer.name else 2, 2)
         self._udp_clients: OrderedDict[Address, Address] = OrderedDict()
         """Those that may get replies: as the peer knows them -> as they are."""
         self._silence = 0
@@ -83,6 +103,7 @@ class Link(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
+        self._transport.set_write_buffer_limits(WINDOW)
         subject = {
             pair for part in transport.get_extra_info("peercert")["subject"] for pair in part
         }
@@ -93,11 +114,19 @@ class Link(asyncio.Protocol):
             self.close()
 
     def _is_node(self) -> bool:
-        return "system:nodes" in self._groups and self._groups.isdisjoint(self._revoked_groups)
+        return "system:nodes" in self._groups and self._groups.isdisjoint(self._node.revoked_groups)
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self.authenticated:
             self.close()
+
+    def pause_writing(self) -> None:
+        self._congested = True
+
+    def resume_writing(self) -> None:
+        self._congested, self._unread_frames = False, 0
+        while self._held:
+            self._held.pop().release()
 
     def data_received(self, data: bytes) -> None:
         self._silence = 0
@@ -111,7 +140,13 @@ class Link(asyncio.Protocol):
             self.close()
 
     def _receive(self, kind: int, number: int, payload: bytearray) -> None:
-        if kind == Type.OPEN:
+        if self._unread_frames > UNREAD_FRAMES_MAX:
+            raise ValueError("it does not read")
+        if kind == Type.OPEN and len(self._streams) >= STREAMS_MAX:
+            self._send(number, Type.RESET, b"")
+        elif kind == Type.OPEN:
+            if number % 2 != (self._peer.name < self._node.own.name):
+                raise ValueError(f"stream {number} is not its to open")
             source, destination, _ = frames.unpack_ends(payload)
             self._check_owner(source[0])
             self._tasks.spawn(self._dial(self._add(number), source[0], destination), name="dial")
@@ -123,16 +158,21 @@ class Link(asyncio.Protocol):
             stream.receive(kind, payload)
 
     def _mirror(self, listeners: set[Listener]) -> None:
+        if len(listeners) > LISTENERS_MAX:
+            raise ValueError(f"it announces {len(listeners)} listeners")
         for address, _, _ in listeners:
             self._check_owner(address)
         for (address, port, protocol), error in self._mirrors.replace(listeners).items():
-            self._on_problem(
+            self._node.on_problem(
                 "PodPortUnreachable",
-                f"{address}:{port}/{protocol} on {self._peer.name} cannot be reached from this "
-                f"node, which has to bind that address and port: {error.strerror}",
+                f"{address}:{port}/{protocol} on {self._peer.name} is reached from this node only "
+                f"through Services, as that port cannot be bound here: {error.strerror}",
             )
 
     def _call(self, client: socket.socket, source: Address, destination: Address) -> None:
+        if len(self._streams) >= STREAMS_MAX:
+            client.close()
+            return
         number = next(self._numbers) % (1 << 32)
         stream = self._add(number)
         self._send(number, Type.OPEN, frames.pack_ends(self._identity(source), destination))
@@ -156,11 +196,18 @@ class Link(asyncio.Protocol):
 
     def _send_datagram(self, data: bytes, source: Address, destination: Address) -> None:
         identity = self._identity(source)
+        if identity != source and not self._node.redirected:
+            # A server on all addresses replies from 127.0.0.1, whichever was called.
+            servers = (one[:2] for one in self._announced if one[1:] == (source[1], "UDP"))
+            identity = next(servers, identity)
         self._udp_clients[identity] = source
         self._udp_clients.move_to_end(identity)
         if len(self._udp_clients) > UDP_CLIENTS_MAX:
             self._udp_clients.popitem(last=False)
-        if self._transport.get_write_buffer_size() < 2 * WINDOW:
+        if (
+            self._transport.get_write_buffer_size() < 2 * WINDOW
+            and self._unread_frames < UNREAD_FRAMES_MAX // 2
+        ):
             self._send(0, Type.DATAGRAM, frames.pack_ends(identity, destination) + data)
 
     def _receive_datagram(self, source: Address, destination: Address, data: bytearray) -> None:
@@ -170,7 +217,7 @@ class Link(asyncio.Protocol):
 
     def _identity(self, source: Address) -> Address:
         """A caller that is no pod has the node's address in its pod range."""
-        pods = self._own.pods
+        pods = self._node.own.pods
         return source if IPv4Address(source[0]) in pods else (str(pods[1]), source[1])
 
     def _check_owner(self, address: str) -> None:
@@ -178,8 +225,15 @@ class Link(asyncio.Protocol):
             raise ValueError(f"{address} is not in its pod range {self._peer.pods}")
 
     def _send(self, number: int, kind: Type, payload: bytes) -> None:
+        if kind == Type.DATA:
+            self._node.before_data()
         if not self._transport.is_closing():
             self._transport.write(frames.HEADER.pack(kind, number, len(payload)) + payload)
+        if self._congested:
+            self._unread_frames += 1
+            if kind == Type.DATA:
+                self._streams[number].hold()
+                self._held.append(self._streams[number])
 
     async def _ping(self) -> None:
         while self._silence < PINGS_MISSED and self._is_node():

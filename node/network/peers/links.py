@@ -5,6 +5,7 @@ import functools
 import logging
 import socket
 import ssl
+from collections import Counter
 from collections.abc import Collection, Iterable, Set
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
@@ -15,17 +16,26 @@ from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
+from podling.node.listen_records import ListenRecords
 from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.kernel.listening_sockets import listening
 from podling.node.network.peers.frames import Listener
-from podling.node.network.peers.link import Link
+from podling.node.network.peers.link import LISTENERS_MAX, Link, LinkDependencies
 from podling.node.network.peers.peer_network import RETRY_SECONDS, OnProblem, Peer
 
 log = logging.getLogger(__name__)
 
+ANY = "0.0.0.0"
 SCAN_SECONDS = 0.1
 """A server of a pod can be reached from other machines this long after it listens, at most."""
+EXTRA_SCANS = 20
+"""Between two regular ones, for pods that have just begun to listen."""
 HANDSHAKE_SECONDS = 5.0
+NOT_REDIRECTED = (
+    "this machine does not let Podling redirect the sockets of pods (seccomp notification, "
+    "ptrace): Services cross machines, bare pod addresses do not. Use Services that have a cluster "
+    "IP, or allow it (kernel.yama.ptrace_scope 0 or 1)"
+)
 
 
 class NodeCredentials(NamedTuple):
@@ -65,8 +75,14 @@ def pod_listeners(
 
     Where a bind to 0.0.0.0 cannot be redirected, only a Service's `endpoints` tell whose it is.
     """
-    wildcards = (one for one in endpoints if ("0.0.0.0", *one[1:]) in sockets)
+    wildcards = (one for one in endpoints if (ANY, *one[1:]) in sockets)
     return frozenset(one for one in (*sockets, *wildcards) if IPv4Address(one[0]) in pods)
+
+
+def within_limit(listeners: frozenset[Listener]) -> frozenset[Listener]:
+    """As many as a peer accepts; the pods that have the most lose some."""
+    counts = Counter(address for address, _, _ in listeners)
+    return frozenset(sorted(listeners, key=lambda one: (counts[one[0]], one))[:LISTENERS_MAX])
 
 
 class Links:
@@ -75,7 +91,15 @@ class Links:
     _own: Peer
     _on_problem: OnProblem
 
-    def __init__(self, credentials: NodeCredentials, informers: InformerFactory) -> None:
+    def __init__(
+        self, credentials: NodeCredentials, informers: InformerFactory, records: ListenRecords
+    ) -> None:
+        self.moved_ports: dict[Listener, int] = {}
+        """The ports of mirrors that could not have their own."""
+        self._records = records
+        self._latest_listen = ""
+        self._extra_scans = 0
+        self._reported: set[str] = set()
         self._credentials = credentials
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
         self._endpoints = functools.cache(self._read_endpoints)
@@ -124,7 +148,14 @@ class Links:
         await self._run(peer, link)
 
     def _link(self, peer: Peer) -> Link:
-        return Link(self._own, peer, self._credentials.revoked_groups, self._on_problem)
+        redirected = self._records.redirected
+        if not redirected:
+            self._report_once("PodAddressesNotRouted", NOT_REDIRECTED)
+        revoked = self._credentials.revoked_groups
+        node = LinkDependencies(
+            self._own, revoked, self.moved_ports, redirected, self._announce_new, self._on_problem
+        )
+        return Link(peer, node)
 
     async def _accept(self, listener: socket.socket) -> None:
         while True:
@@ -169,17 +200,42 @@ class Links:
     async def _scan(self) -> None:
         while True:
             await asyncio.sleep(SCAN_SECONDS)
-            if not self._links:
-                continue
-            try:
-                sockets = set(listening())
-            except OSError as error:
-                self._on_problem("PodNetworkFailed", f"cannot announce pods' servers: {error}")
-                await asyncio.sleep(RETRY_SECONDS)
-                continue
-            listeners = pod_listeners(self._own.pods, sockets, self._endpoints())
-            for link in self._links.values():
-                link.announce(listeners)
+            self._extra_scans = 0
+            if self._links:
+                self._announce()
+
+    def _announce_new(self) -> None:
+        """A pod may be about to send the number of a port that it has just opened, as FTP does."""
+        if self._extra_scans < EXTRA_SCANS and self._records.latest != self._latest_listen:
+            self._extra_scans += 1
+            self._announce()
+
+    def _announce(self) -> None:
+        self._latest_listen = self._records.latest
+        try:
+            sockets = {
+                (
+                    self._records.owner(port, inode) or ANY if address == ANY else address,
+                    port,
+                    protocol,
+                )
+                for address, port, protocol, inode in listening()
+            }
+        except OSError as error:
+            self._report_once("PodNetworkFailed", f"cannot announce pods' servers: {error}")
+            return
+        listeners = pod_listeners(self._own.pods, sockets, self._endpoints())
+        if len(listeners) > LISTENERS_MAX:
+            text = f"pods listen on more than {LISTENERS_MAX} ports; other machines reach no more"
+            self._report_once("PodPortUnreachable", text)
+            listeners = within_limit(listeners)
+        for link in self._links.values():
+            link.announce(listeners)
+
+    def _report_once(self, reason: str, text: str) -> None:
+        if text not in self._reported:
+            self._reported.add(text)
+            self._on_problem(reason, text)
 
     def _read_endpoints(self) -> list[Listener]:
         return [one for found in self._slices.read(read_endpoints) for one in found]

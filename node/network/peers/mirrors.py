@@ -3,6 +3,8 @@
 In loopback mode the peer's pod range is local here too, and otherwise unused. So whatever connects
 to a pod of the peer (a pod, a proxy, the API server, curl) arrives at a mirror, and is refused
 where that pod does not listen.
+
+A mirror whose port is not available moves to another one, which only the service proxy knows.
 """
 
 import asyncio
@@ -23,8 +25,16 @@ class Mirrors:
         self,
         on_connection: Callable[[socket.socket, Address, Address], None],
         on_datagram: Callable[[bytes, Address, Address], None],
+        moved_ports: dict[Listener, int],
+        *,
+        move_all: bool,
     ) -> None:
-        """Both are called with what has arrived, its source and its destination."""
+        """Both are called with what has arrived, its source and its destination.
+
+        `move_all`: this node's pods bind all addresses, and a mirror would block their ports.
+        """
+        self._moved_ports = moved_ports
+        self._move_all = move_all
         self._on_connection = on_connection
         self._on_datagram = on_datagram
         self._loop = asyncio.get_running_loop()
@@ -34,14 +44,22 @@ class Mirrors:
         """UDP sockets that the peer has sent from without announcing them, in order of use."""
 
     def replace(self, announced: set[Listener]) -> dict[Listener, OSError]:
-        """Mirror these; returns the new ones that could not be bound."""
+        """Mirror these; returns the new ones that could not be bound at their own port."""
         failed = {}
         for listener in self._servers.keys() - announced:
             self._close(self._servers.pop(listener))
+            self._moved_ports.pop(listener, None)
+        for listener in () if self._move_all else self._servers.keys() & self._moved_ports:
+            with contextlib.suppress(OSError):  # Its port is still taken.
+                moved, self._servers[listener] = self._servers[listener], self._take(listener)
+                self._close(moved)
+                del self._moved_ports[listener]
         for listener in announced - self._servers.keys():
             try:
-                self._servers[listener] = self._take(listener)
+                self._servers[listener] = self._take(listener, move=self._move_all)
             except OSError as error:
+                with contextlib.suppress(OSError):
+                    self._servers[listener] = self._take(listener, move=True)
                 if listener not in self._announced:
                     failed[listener] = error
         self._announced = announced
@@ -59,14 +77,17 @@ class Mirrors:
             sender.sendto(data, destination)
 
     def close(self) -> None:
-        for sockets in (self._servers, self._clients):
-            while sockets:
-                self._close(sockets.popitem()[1])
+        self.replace(set())
+        while self._clients:
+            self._close(self._clients.popitem()[1])
 
-    def _take(self, listener: Listener) -> socket.socket:
+    def _take(self, listener: Listener, *, move: bool = False) -> socket.socket:
         if listener in self._clients:
             return self._clients.pop(listener)
-        mirror = addresses.listen(*listener)
+        address, port, protocol = listener
+        mirror = addresses.listen(address, 0 if move else port, protocol)
+        if move:
+            self._moved_ports[listener] = mirror.getsockname()[1]
         self._loop.add_reader(mirror, self._read, mirror, listener)
         return mirror
 

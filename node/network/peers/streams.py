@@ -26,6 +26,7 @@ class Stream(asyncio.Protocol):
         self._credit = WINDOW
         self._owed = 0
         """Bytes received for which the peer has no new credit yet."""
+        self._held = False
         self._writable = True
         self._local_end = self._remote_end = self._aborted = False
 
@@ -41,10 +42,19 @@ class Stream(asyncio.Protocol):
             self._deliver(bytearray())
         elif kind == Type.CREDIT:
             self._credit += int.from_bytes(payload)
-            if self._credit > 0 and self._transport is not None and not self._local_end:
-                self._transport.resume_reading()
+            self._resume()
         elif kind == Type.RESET:
             self.abort()
+
+    def hold(self) -> None:
+        """Read nothing until `release`, whatever credit the peer gives: the link is congested."""
+        self._held = True
+        if self._transport is not None:
+            self._transport.pause_reading()
+
+    def release(self) -> None:
+        self._held = False
+        self._resume()
 
     def abort(self) -> None:
         self._aborted = True
@@ -82,6 +92,10 @@ class Stream(asyncio.Protocol):
             self._send(Type.RESET, b"")
         self._transport = None
         self._ended()
+
+    def _resume(self) -> None:
+        if self._credit > 0 and self._transport is not None and not (self._local_end or self._held):
+            self._transport.resume_reading()
 
     def _deliver(self, data: bytearray) -> None:
         transport = self._transport

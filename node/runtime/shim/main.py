@@ -97,7 +97,9 @@ async def _serve(
     cgroup = resources.no_cgroup("cgroups are switched off")
     if config.cgroups:
         cgroup = resources.create_node_cgroup(files, identity.marker)
-    sockets = {"redirects_sockets": "true" if socket_keeper.is_possible() else ""}
+    redirected = socket_keeper.is_possible()
+    files.listeners.reset(redirected=redirected)
+    sockets = {"redirects_sockets": "true" if redirected else ""}
     server = ShimServer(config.socket_path, found.to_json() | cgroup | sockets)
     shim = Shim(
         config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,

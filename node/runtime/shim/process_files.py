@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, record_from_json
 
 log = logging.getLogger(__name__)
@@ -50,6 +51,7 @@ class ProcessFiles:
     def __init__(self, state_dir: Path) -> None:
         self._state_dir = state_dir
         self._processes = state_dir / "processes"
+        self.listeners = ListenRecords(state_dir)
 
     def prepare(self) -> None:
         self._processes.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
 
 from podling.aiokit.clock import WallClock
+from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import child, process_table
 from podling.node.runtime.shim.isolation.capabilities import Way
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
@@ -154,7 +155,7 @@ class Shim:
         )  # fmt: skip
         self._records[process_id] = record
         self._files.save(record)
-        record.message = await _let_go(forked.child, plan.spec)
+        record.message = await _let_go(forked.child, plan.spec, self._files.listeners)
         self._starting.discard(process_id)
         record.ran, record.started_at = not record.message, self._now()
         if process.ended.is_set():
@@ -209,7 +210,7 @@ class Shim:
         timed_out = False
         try:
             async with asyncio.timeout(spec.timeout or None):
-                failure = await _let_go(forked.child, plan.spec)
+                failure = await _let_go(forked.child, plan.spec, self._files.listeners)
                 await process.ended.wait()
         except TimeoutError:
             timed_out, failure = True, ""
@@ -375,7 +376,7 @@ def _same_file(one: str, other: str) -> bool:
         return False
 
 
-async def _let_go(made: child.Child, spec: ProcessSpec) -> str:
+async def _let_go(made: child.Child, spec: ProcessSpec, records: ListenRecords) -> str:
     """Let the child exec; returns what failed, or the empty text when it runs."""
     try:
         os.write(made.go, b"g")
@@ -388,7 +389,9 @@ async def _let_go(made: child.Child, spec: ProcessSpec) -> str:
         with made.calls:
             _, listeners, _, _ = socket.recv_fds(made.calls, 1, 1, socket.MSG_DONTWAIT)
         for listener in listeners:
-            SocketKeeper(listener, IPv4Address(spec.address), host_network=spec.host_network)
+            SocketKeeper(
+                listener, IPv4Address(spec.address), records, host_network=spec.host_network
+            )
     return failure
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import addresses
-from podling.aiokit.relay.destinations import SourceSockets
+from podling.aiokit.relay.destinations import PortMap, SourceSockets
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
 from podling.proxy.services.routing_table import Frontend
 
@@ -30,6 +30,7 @@ class SharedListeners:
     def __init__(self, path: Path, sources: SourceSockets) -> None:
         self._path = path
         self._sources = sources
+        self.ports: PortMap = {}
         self.affinities = Affinities(_shared_memory(path.with_name("affinities"), AFFINITY_BYTES))
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:

@@ -13,7 +13,10 @@ from podling.launcher.cluster_file import Cluster, NodeEntry
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.launcher.layout import Layout
+from podling.launcher.machines.roster import Machine
 from podling.launcher.machines.roster_watch import RosterWatch
+from podling.node.listen_records import ListenRecords
+from podling.node.network.firewall import VXLAN_PORT
 from podling.node.network.peers.links import Links, NodeCredentials
 from podling.node.network.peers.peer_network import Backend, PeerNetwork
 from podling.node.network.peers.routes import Routes
@@ -55,15 +58,32 @@ class NodeNetwork:
         """In the order in which they are started."""
         cluster, node = self._cluster, self._node
         sockets = SharedListeners(self._layout.socket(fork_client.NAME), self.pods.source_socket)
-        yield ServiceProxy(ProxyNode(node.name, node.address), informers, sockets, events, on_death)
+        backend = self._backend(informers) if cluster.machine else None
+        if isinstance(backend, Links):
+            sockets.ports = backend.moved_ports
+        yield ServiceProxy(self._proxy_node(), informers, sockets, events, on_death)
         dns = DnsConfig(internal_address(cluster, node), node.dns_port)
         yield DnsServer(dns, informers, Upstream(servers_of(Path("/etc/resolv.conf"))), on_death)
         if cluster.load_balancer_pool:
             pool = IPv4Network(cluster.load_balancer_pool)
             yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)
-        if cluster.machine:
-            pods, backend = IPv4Network(cluster.pod_network), self._backend(informers)
+        if backend is not None:
+            pods = IPv4Network(cluster.pod_network)
             yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _proxy_node(self) -> ProxyNode:
+        cluster, node = self._cluster, self._node
+        if cluster.machine is None:
+            networks = IPv4Network(cluster.service_network), IPv4Network(cluster.pod_network)
+            return ProxyNode(node.name, node.address, reserved_networks=networks)
+        machine = Machine(cluster.machine.name, node.address, cluster.machine.uid)
+        return ProxyNode(
+            node.name,
+            node.address,
+            own_machine=True,
+            reserved_ports=(*machine.ports(store=True), VXLAN_PORT),
+            reserved_networks=(IPv4Network(cluster.network),),
+        )
 
     def _backend(self, informers: InformerFactory) -> Backend:
         if self._router is not None:
@@ -75,4 +95,4 @@ class NodeNetwork:
             layout.certificate("ca"),
             self._machines.revoked_groups,
         )
-        return Links(files, informers)
+        return Links(files, informers, ListenRecords(layout.shim_state(name)))

@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 import pytest
 
 from podling.aiokit.addresses import listen
-from podling.aiokit.relay.destinations import Address
+from podling.aiokit.relay.destinations import Address, Outbound
 from podling.aiokit.relay.udp import FLOWS_MAX, UdpRelay
 
 HOST = "127.1.0.5"
@@ -26,7 +26,7 @@ class Rig(list[Address]):
             self.append(server.getsockname())
         self.flows = 0
         self.listener = listen(HOST, 0, "UDP")
-        stack.enter_context(closing(UdpRelay(self.listener, self, lambda *_: None)))
+        stack.enter_context(closing(UdpRelay(self.listener, self, Outbound(lambda *_: None))))
 
     def order(self, client: str, now: float) -> Sequence[Address]:
         return [self[self.flows % len(self)]]

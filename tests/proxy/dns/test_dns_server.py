@@ -171,6 +171,19 @@ async def test_an_answer_too_large_for_udp_is_cut_and_says_so(
     )
     assert by_tcp
     assert len(whole.answer[0]) == len(ips)
+    forwarded = await Upstream([server[0]], server[1]).ask(query.to_wire(), whole=True)
+    assert dns.message.from_wire(forwarded).answer == whole.answer
+
+
+async def test_an_answer_that_cannot_be_encoded_is_an_error(
+    server: tuple[str, int], api: MemoryApiServer
+) -> None:
+    await api.store(kinds.SERVICE, service("long", "", type="ExternalName", externalName="x" * 99))
+    async with asyncio.timeout(TIMEOUT):
+        while (
+            await ask(server, "long.default.svc.cluster.local", "CNAME")
+        ).rcode() != dns.rcode.SERVFAIL:
+            pass
 
 
 @pytest.mark.parametrize(
@@ -179,6 +192,11 @@ async def test_an_answer_too_large_for_udp_is_cut_and_says_so(
         (b"\x12\x34\x01\x00\x00\x01" + b"\xff" * 20, dns.rcode.FORMERR),
         (b"\x12\x34\x01\x00" + bytes(8), dns.rcode.FORMERR),
         (b"\x12\x34\x28\x00\x00\x01" + bytes(11), dns.rcode.NOTIMP),
+        pytest.param(
+            dns.message.make_query("cluster.local", "A").to_wire() + bytes(2000),
+            dns.rcode.FORMERR,
+            id="too long",
+        ),
     ],
 )
 async def test_nonsense_gets_an_error_with_its_own_id(

@@ -1,6 +1,7 @@
 """Services and EndpointSlices -> routes."""
 
 from collections.abc import Iterable
+from ipaddress import ip_network
 
 import pytest
 
@@ -8,16 +9,19 @@ from podling.kube.objects.meta import Object
 from podling.proxy.services import routing_table
 from podling.proxy.services.announcer import announced
 from podling.proxy.services.routing_table import Endpoint, Frontend, ProxyNode, Table
+from podling.proxy.services.unsafe_addresses import without_unsafe
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
 WEB = Frontend("127.23.0.9", 80)
+NODE = ProxyNode("a", "10.0.0.1", True, (6443,), (ip_network("127.23.0.0/16"),))
 
 
 def build(services: Iterable[Object], slices: Iterable[Object]) -> Table:
     return routing_table.build(
         map(routing_table.read_service, services),
         routing_table.by_service(map(routing_table.read_slice, slices)),
-        ProxyNode("a", "10.0.0.1"),
+        NODE,
+        {},
     )
 
 
@@ -107,3 +111,39 @@ def test_one_ready_node_that_can_serve_an_address_announces_it(
     chosen = {node for node in "abcd" if announced(node, set(ready), services, slices)}
     assert len(chosen) == count
     assert chosen <= set(ready)
+
+
+def test_the_internal_traffic_policy_is_for_the_cluster_ip_alone() -> None:
+    made, found = balanced("Cluster")
+    made["spec"]["internalTrafficPolicy"] = "Local"
+    table = build([made], [found])
+    assert table[Frontend(WEB.address, 53, "UDP")].ready == (Endpoint("127.23.65.2", 8080),)
+    assert len(table[Frontend(NODE.address, 30053, "UDP")].ready) == 2
+
+
+@pytest.mark.parametrize(
+    "address", [WEB.address, "127.0.0.1", "169.254.169.254", "::1", "::ffff:127.0.0.1"]
+)
+def test_an_endpoint_leads_neither_in_a_loop_nor_into_the_machine(address: str) -> None:
+    found = endpoint_slice([endpoint(address), endpoint("127.23.65.2")], port=80)
+    route = without_unsafe(build([service()], [found]), NODE)[WEB]
+    assert route.ready == (Endpoint("127.23.65.2", 80),)
+    assert address in route.problem
+
+
+@pytest.mark.parametrize(
+    ("address", "port", "served"),
+    [
+        ("10.0.0.1", 80, True),
+        ("10.0.0.1", 6443, False),
+        ("127.23.254.1", 53, False),
+        ("10.0.0.7", 8080, False),
+    ],
+)
+def test_an_external_ip_takes_nothing_from_the_cluster(
+    address: str, port: int, served: bool
+) -> None:
+    made = service(externalIPs=[address], ports=[{"name": "http", "port": port}])
+    table = without_unsafe(build([made], [endpoint_slice([endpoint("10.0.0.7")])]), NODE)
+    assert bool(table[Frontend(address, port)].endpoints) == served
+    assert table[Frontend(WEB.address, port)].endpoints

@@ -30,11 +30,12 @@ class Numbers:
     bind: int
     connect: int
     sendto: int
+    listen: int
 
 
 NUMBERS: Final = {
-    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44),
-    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206),
+    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50),
+    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201),
 }.get(os.uname().machine)
 """None: not known for this processor."""
 
@@ -47,15 +48,15 @@ class Call:
     pid: int
     """Of the thread that calls."""
     name: str
-    """bind, connect or sendto."""
+    """bind, listen, connect or sendto."""
     descriptor: int
     pointer: int
-    """With `length`: where its `struct sockaddr` is."""
+    """With `length`: where its `struct sockaddr` is. For listen, the backlog."""
     length: int
 
 
 def watch() -> int:
-    """From here on `bind`, `connect` and `sendto` of this process and all that it starts wait.
+    """From here on `bind`, `listen`, `connect` and `sendto` of this process and its children wait.
 
     Returns the descriptor that tells of them; when its last copy closes they fail with ENOSYS.
     Without root, no exec gains privileges any more. Raises OSError.
@@ -89,7 +90,8 @@ def receive(listener: int) -> Call | None:
     assert NUMBERS is not None
     if number == NUMBERS.sendto:
         return Call(call_id, pid, "sendto", arguments[0], *arguments[4:])
-    return Call(call_id, pid, "bind" if number == NUMBERS.bind else "connect", *arguments[:3])
+    name = {NUMBERS.bind: "bind", NUMBERS.listen: "listen"}.get(number, "connect")
+    return Call(call_id, pid, name, *arguments[:3])
 
 
 def proceed(listener: int, call: Call) -> None:
@@ -117,8 +119,9 @@ def _program(numbers: Numbers) -> bytes:
         struct.pack("=HBBI", *instruction)
         for instruction in (
             (load, 0, 0, 4),  # the architecture
-            (equal, 0, 7, numbers.audit),
+            (equal, 0, 8, numbers.audit),
             (load, 0, 0, 0),  # the call's number
+            (equal, 7, 0, numbers.listen),
             (equal, 6, 0, numbers.bind),
             (equal, 5, 0, numbers.connect),
             (equal, 0, 3, numbers.sendto),

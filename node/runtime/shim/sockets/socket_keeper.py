@@ -2,7 +2,8 @@
 
 The kernel notifies the shim of each `bind`, `connect` and `sendto` with an address. The shim binds
 a duplicate of the container's socket, which is the same socket, or changes the address that the
-call is about to use. A call that it cannot help goes on as the program made it.
+call is about to use. A call that it cannot help goes on as the program made it. Each `listen`
+is recorded, for pods of other machines.
 """
 
 import asyncio
@@ -18,6 +19,7 @@ from ipaddress import IPv4Address
 from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES
 from podling.aiokit.low_ports import actual_port
 from podling.aiokit.pidfds import copy_descriptor
+from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.sockets import pod_addresses, seccomp
 from podling.node.runtime.shim.sockets.pod_addresses import Address
@@ -54,13 +56,16 @@ def is_possible() -> bool:
 class SocketKeeper:
     """That of one container, from its first process's start until its last one's end."""
 
-    def __init__(self, listener: int, pod: IPv4Address, *, host_network: bool) -> None:
+    def __init__(
+        self, listener: int, pod: IPv4Address, records: ListenRecords, *, host_network: bool
+    ) -> None:
         """`listener`: what `seccomp.watch` returned in the container; closed here.
 
         With `host_network`, `pod` is the node's address and localhost stays the machine's.
         """
         self._listener = listener
         self._pod = pod
+        self._records = records
         self._host_network = host_network
         self._ipv4_ports: set[int] = set()
         self._warned = False
@@ -93,6 +98,8 @@ class SocketKeeper:
 
     def _carry_out(self, call: Call) -> int | None:
         """The call's errno, or None if the kernel is to carry it out. Raises OSError."""
+        if call.name == "listen":
+            return self._listen(call)
         sockaddr = linux.read_memory(call.pid, call.pointer, min(call.length, 28))
         wanted = pod_addresses.parse(sockaddr)
         if wanted is None:
@@ -114,6 +121,18 @@ class SocketKeeper:
                         return own.connect_ex((str(found.ip), found.port))
         if found != wanted:
             linux.write_memory(call.pid, call.pointer, pod_addresses.pack(found, sockaddr))
+        return None
+
+    def _listen(self, call: Call) -> int | None:
+        with contextlib.suppress(OSError), _duplicate(call) as own:
+            if own.family in (socket.AF_INET, socket.AF_INET6):
+                own.listen(
+                    min(call.pointer & 0xFFFFFFFF, 0x7FFFFFFF)
+                )  # The kernel: -1 is the most.
+                address, port = own.getsockname()[:2]
+                wildcard_port = port if address in ("0.0.0.0", "::") else 0
+                self._records.add(str(self._pod), os.fstat(own.fileno()).st_ino, wildcard_port)
+                return 0
         return None
 
     def _bind(self, own: socket.socket, wanted: Address) -> int | None:

@@ -137,3 +137,16 @@ def test_endpoints_are_addresses_of_the_slices_family() -> None:
     for address in ("::1", "web", "0.0.0.0"):
         [error] = slices.validate(slice_of(address) | {"ports": []})
         assert error.field == "endpoints[0].addresses[0]"
+
+
+@pytest.mark.parametrize(
+    ("spec", "fields"),
+    [
+        ({"ports": [{"port": 80, "protocol": "SCTP"}]}, ["spec.ports[0]"]),
+        ({"ports": [{"port": 80, "protocol": "SCTP"}], "clusterIP": "None"}, []),
+        ({"trafficDistribution": "PreferSameNode"}, ["spec.trafficDistribution"]),
+        ({"internalTrafficPolicy": "Local"}, []),
+    ],
+)
+def test_what_the_proxy_does_not_do_is_a_warning(spec: Object, fields: list[str]) -> None:
+    assert [text.split(":")[0] for text in strategy.warnings(created(service(**spec)))] == fields

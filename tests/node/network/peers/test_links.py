@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import socket
 from collections.abc import AsyncIterator
 from ipaddress import IPv4Address, IPv4Network
@@ -16,10 +17,12 @@ from podling.aiokit.ids import random_uuid
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.launcher.certificates import Authority, Subject
+from podling.node.listen_records import ListenRecords
 from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.peers import frames
 from podling.node.network.peers.frames import Type
+from podling.node.network.peers.link import LISTENERS_MAX
 from podling.node.network.peers.links import Links, NodeCredentials, pod_listeners
 from podling.node.network.peers.peer_network import Peer, plan_peers
 from podling.node.network.peers.streams import WINDOW
@@ -81,7 +84,9 @@ async def server(machine: Namespace, tmp_path: Path) -> AsyncIterator[socket.soc
     async with MemoryApiServer(system_wall_clock, random_uuid) as api:
         informers = InformerFactory(Client(api, user_agent="test"), Random(0))
         links = Links(
-            credentials(tmp_path, OWN.name)._replace(revoked_groups={"removed"}), informers
+            credentials(tmp_path, OWN.name)._replace(revoked_groups={"removed"}),
+            informers,
+            ListenRecords(tmp_path),
         )
         await links.start(OWN, lambda _, text: pytest.fail(text))
         links.set_peers([PEER])
@@ -106,6 +111,11 @@ async def test_only_the_node_of_that_address_is_admitted(
         (Type.DATAGRAM, frames.pack_ends(("127.0.0.1", 1), SERVER)),
         (Type.LISTENERS, frames.pack_listeners([("127.0.0.1", 5432, "TCP")])),
         (Type.OPEN, b"short"),
+        pytest.param(
+            Type.LISTENERS,
+            frames.pack_listeners((CALLER[0], n + 1, "TCP") for n in range(LISTENERS_MAX + 1)),
+            id="too many listeners",
+        ),
     ],
 )
 async def test_a_peer_that_speaks_for_others_loses_its_link(
@@ -144,6 +154,37 @@ async def test_a_stream_without_credit_waits_alone(server: socket.socket, tmp_pa
             assert await peer.receive() == (Type.END, 3, b"")
             peer.send(Type.CREDIT, 1, (100).to_bytes(4))
             assert await peer.receive() == (Type.DATA, 1, b"later")
+
+
+async def test_credit_does_not_fill_memory_while_the_peer_does_not_read(
+    server: socket.socket, tmp_path: Path
+) -> None:
+    async with calling(credentials(tmp_path, PEER.name)) as peer:
+        peer.send(Type.OPEN, 1, frames.pack_ends(CALLER, SERVER))
+        peer.send(Type.CREDIT, 1, (1 << 31).to_bytes(4))
+        with (await asyncio.get_running_loop().sock_accept(server))[0] as pod:
+            sent, chunk = 0, bytes(1 << 18)
+            for _ in range(1000):
+                with contextlib.suppress(BlockingIOError):
+                    sent += pod.send(chunk)
+                peer.send(Type.PING, 0)
+                await asyncio.sleep(0)
+            assert sent < 128 << 20
+            while sent:
+                sent -= len((await peer.receive())[2])
+
+
+async def test_a_new_port_is_announced_before_data_that_may_name_it(
+    server: socket.socket, tmp_path: Path
+) -> None:
+    async with calling(credentials(tmp_path, PEER.name)) as peer:
+        peer.send(Type.OPEN, 1, frames.pack_ends(CALLER, SERVER))
+        pod, _ = await asyncio.get_running_loop().sock_accept(server)
+        with pod, socket.create_server(("", 0)) as passive:
+            port = passive.getsockname()[1]
+            ListenRecords(tmp_path).add(SERVER[0], os.fstat(passive.fileno()).st_ino, port)
+            pod.send(b"call me")
+            assert frames.pack_listeners([(SERVER[0], port, "TCP")]) in (await peer.receive())[2]
 
 
 def test_a_server_on_all_addresses_is_announced_only_as_an_endpoint() -> None:

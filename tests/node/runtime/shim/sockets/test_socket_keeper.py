@@ -2,13 +2,15 @@
 
 import subprocess
 import sys
+from pathlib import Path
 
 from podling.node.kubelet.containers import unsupported_fields
 from podling.node.runtime.cri import levels
 from tests.ports import free_ports
 
 WITHOUT_PIDFD_GETFD = """
-import asyncio, ctypes, ipaddress, os, socket, struct, sys
+import asyncio, ctypes, ipaddress, os, pathlib, socket, struct, sys
+from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.sockets import seccomp, socket_keeper
 
@@ -29,15 +31,16 @@ if os.fork() == 0:
 
 async def keep():
     (listener,) = socket.recv_fds(ours, 1, 1)[1]
-    socket_keeper.SocketKeeper(listener, ipaddress.IPv4Address("127.1.70.9"), host_network=False)
+    pod, records = ipaddress.IPv4Address("127.1.70.9"), ListenRecords(pathlib.Path(sys.argv[2]))
+    socket_keeper.SocketKeeper(listener, pod, records, host_network=False)
     await asyncio.to_thread(os.wait)
 
 asyncio.run(keep())
 """
 
 
-def test_it_works_as_in_docker_and_is_known_not_to_below_another_listener() -> None:
-    command = [sys.executable, "-c", WITHOUT_PIDFD_GETFD, str(free_ports(1)[0])]
+def test_it_works_as_in_docker_and_is_known_not_to_below_another_listener(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", WITHOUT_PIDFD_GETFD, str(free_ports(1)[0]), str(tmp_path)]
     assert subprocess.check_output(command, text=True, timeout=120) == "127.1.70.9 nested: False\n"
 
 
