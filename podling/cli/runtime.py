@@ -43,9 +43,18 @@ def pod_cidr(text: str) -> IPv4Network:
     default="",
     help="Pull every image from this registry, without credentials.",
 )
+@click.option(
+    "--nri-socket",
+    type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
+    help="Accept NRI plugins there; they expect /var/run/nri/nri.sock.",
+)
 @click.pass_obj
 def runtime(
-    layout: Layout, listen: str | None, pod_cidr: IPv4Network, registry_mirror: str
+    layout: Layout,
+    listen: str | None,
+    pod_cidr: IPv4Network,
+    registry_mirror: str,
+    nri_socket: Path | None,
 ) -> None:
     """Serve CRI without a cluster, for crictl or a kubelet.
 
@@ -55,4 +64,5 @@ def runtime(
     read_only_python.execute(sys.orig_argv[1:])
     state = layout.root / "runtime"
     socket = Path(listen.removeprefix("unix://")).absolute() if listen else state / "cri.sock"
-    sys.exit(runtime_process.run(RuntimeOptions(layout, state, socket, pod_cidr, registry_mirror)))
+    options = RuntimeOptions(layout, state, socket, pod_cidr, registry_mirror, nri_socket)
+    sys.exit(runtime_process.run(options))

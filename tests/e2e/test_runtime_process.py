@@ -167,7 +167,7 @@ async def run_critest(critest: str, folder: str) -> None:
             registry.push(name, made)
         served = await asyncio.create_subprocess_exec(
             PODLING, "--dir", folder, "runtime", "--pod-cidr=10.88.64.0/24",
-            f"--registry-mirror={registry.address}",
+            f"--registry-mirror={registry.address}", f"--nri-socket={folder}/nri.sock",
         )  # fmt: skip
         try:
             endpoint = f"unix://{folder}/runtime/cri.sock"
@@ -176,6 +176,7 @@ async def run_critest(critest: str, folder: str) -> None:
             judge = await asyncio.create_subprocess_exec(
                 critest, f"-runtime-endpoint={endpoint}", f"-image-endpoint={endpoint}",
                 f"-ginkgo.json-report={folder}/report.json", "-ginkgo.no-color",
+                f"-nri-socket={folder}/nri.sock",
                 f"-ginkgo.focus={os.environ.get('CRITEST_FOCUS', '.')}",
             )  # fmt: skip
             await judge.wait()

@@ -25,6 +25,8 @@ from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
+from podling.node.runtime.nri.plugins import Plugins
+from podling.node.runtime.nripb import nri_pb2 as nri
 from podling.node.runtime.shim.protocol import ErrorCode, ExecSpec, ShimError
 from podling.node.runtime.streaming.process_streams import Wanted
 from podling.node.runtime.streaming.remote_command import CommandError
@@ -64,6 +66,7 @@ class ContainerCalls:
         self._table = table
         self._shim = shim
         self.cgroups = PodCgroups(shim)
+        self.plugins = Plugins(table, self.cgroups)
         self._images = container_images
         self._ids = ids
         self._environment = environment
@@ -84,8 +87,6 @@ class ContainerCalls:
         self, request: cri.CreateContainerRequest
     ) -> cri.CreateContainerResponse:
         sandbox = self._table.sandbox(request.pod_sandbox_id)
-        if not sandbox.ready:
-            raise CriError("failed_precondition", f"pod sandbox {sandbox.id} is stopped")
         config = request.config
         self._check(config, sandbox.id)
         isolation.check_container(config, sandbox)
@@ -102,10 +103,18 @@ class ContainerCalls:
             seccomp=seccomp_profiles.program(config.linux.security_context),
         )
         self._images.apply(record, sandbox, self._table.files.changes(record) / "image")
-        self._table.files.save_container(record)
+        try:
+            await self.plugins.notify(nri.CreateContainer, record)
+            self._check(config, sandbox.id)  # Again: other calls may have overtaken this one.
+            self._table.files.save_container(record)
+        except (CriError, OSError):
+            self._remover.submit(remove_tree, self._table.files.changes(record))
+            await self.plugins.notify(nri.RemoveContainer, record)
+            raise
         record_path = self._table.files.record_path(sandbox.id, record.id)
         self._images.hold(record, record_path)
         self._table.add_container(record)
+        await self.plugins.notify(nri.PostCreateContainer, record)
         return cri.CreateContainerResponse(container_id=record.id)
 
     async def StartContainer(
@@ -127,9 +136,10 @@ class ContainerCalls:
             raise CriError("unavailable", self._shim.trouble)
         if not sandbox.ready:
             raise CriError("failed_precondition", f"pod sandbox {sandbox.id} is stopped")
-        spec = replace(spec, resources=self.cgroups.create(sandbox, record))
         settled = self._starting[record.id] = asyncio.Event()
         try:
+            await self.plugins.notify(nri.StartContainer, record)
+            spec = replace(spec, resources=self.cgroups.create(sandbox, record))
             process = await _launched(self._shim.start_process(record.id, spec))
             self._table.set_process(process)
             with contextlib.suppress(OSError):  # It runs, even if the disk is full.
@@ -137,6 +147,8 @@ class ContainerCalls:
         finally:
             del self._starting[record.id]
             settled.set()
+        if self._table.state(record) == cri.CONTAINER_RUNNING:
+            await self.plugins.notify(nri.PostStartContainer, record)
         return cri.StartContainerResponse()
 
     async def StopContainer(self, request: cri.StopContainerRequest) -> cri.StopContainerResponse:
@@ -187,8 +199,11 @@ class ContainerCalls:
         self, request: cri.UpdateContainerResourcesRequest
     ) -> cri.UpdateContainerResourcesResponse:
         record = self._table.container(request.container_id)
+        await self.plugins.notify(nri.UpdateContainer, record, request.linux)
+        record = self._table.container(record.id)  # It may have been removed meanwhile.
         self.cgroups.update_container(record, self._table.process(record.id), request.linux)
         self._table.files.save_container(record)
+        await self.plugins.notify(nri.PostUpdateContainer, record)
         return cri.UpdateContainerResourcesResponse()
 
     async def ReopenContainerLog(
@@ -277,6 +292,7 @@ class ContainerCalls:
 
     async def remove(self, record: ContainerRecord) -> None:
         await self.stop(record, grace=0)
+        await self.plugins.notify(nri.RemoveContainer, record)
         if record.started:
             await _launched(self._shim.forget(record.id))
         self.cgroups.of_container(record).remove()  # Left if the shim never got to start it.
@@ -285,6 +301,8 @@ class ContainerCalls:
         self._table.drop_container(record)
 
     def _check(self, config: cri.ContainerConfig, sandbox_id: str) -> None:
+        if not self._table.sandbox(sandbox_id).ready:
+            raise CriError("failed_precondition", f"pod sandbox {sandbox_id} is stopped")
         if not config.metadata.name:
             raise CriError("invalid_argument", "a container needs metadata with a name")
         if not images.is_valid(config.image.image):

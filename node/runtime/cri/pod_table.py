@@ -6,7 +6,7 @@ Combines the records (what was requested; this process's own files) with the pro
 
 import contextlib
 import os
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from podling.aiokit.clock import WallClock
 from podling.node.cripb import api_pb2 as cri
@@ -37,6 +37,7 @@ class PodTable:
         self._processes: dict[str, ProcessRecord] = {}
         self._shown: dict[str, cri.ContainerState.ValueType] = {}
         """The state in each container's last event."""
+        self.on_exited: Callable[[ContainerRecord], None] = lambda _: None
 
     def load(self) -> None:
         """Raises StateError if a record is damaged."""
@@ -165,6 +166,8 @@ class PodTable:
             self._emit(record.id, record.sandbox_id, cri.CONTAINER_STARTED_EVENT)
         self._shown[record.id] = state
         self._emit(record.id, record.sandbox_id, _STATE_EVENTS[state])
+        if state == cri.CONTAINER_EXITED:
+            self.on_exited(record)
 
     def _emit(self, subject: str, sandbox_id: str, kind: cri.ContainerEventType.ValueType) -> None:
         sandbox = self._sandboxes.get(sandbox_id)

@@ -30,6 +30,7 @@ from podling.node.runtime.cri.record_files import RecordFiles
 from podling.node.runtime.cri.sandbox_calls import SandboxCalls, host_ports
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.cri.stats.stats_calls import StatsCalls
+from podling.node.runtime.nri.plugins import Plugins
 from podling.node.runtime.shim.protocol import ProcessRecord, ShimError
 from podling.node.runtime.shim.server import SOCKET_PATH_LIMIT
 from podling.node.runtime.streaming.streaming_server import StreamingServer
@@ -62,6 +63,8 @@ class RuntimeConfig:
     """What every container has, such as `PATH`; its own variables win."""
     registry_mirror: str = ""
     """Host and port of a registry from which all images are pulled."""
+    nri_socket: Path | None = None
+    """Where NRI plugins connect; None: there are none."""
     shim_timeout: float = 5.0
     """Seconds to wait for the shim when starting."""
 
@@ -90,6 +93,7 @@ class RuntimeServer:
         self.servicer = rpc.Servicer(self._events, self._tasks)
         """For a client in this process; it has its methods after `start`."""
         self._remover: ThreadPoolExecutor | None = None
+        self._plugins: Plugins | None = None
         self._server: grpc.aio.Server | None = None
 
     async def start(self) -> None:
@@ -106,6 +110,8 @@ class RuntimeServer:
         self._remover = ThreadPoolExecutor(1, thread_name_prefix="runtime-files")
         await self._streaming.start()
         self._server = self._serve(self._remover)
+        if self._plugins and self._config.nri_socket:
+            await self._plugins.listen(self._config.nri_socket)
         before = os.umask(0o177)
         try:
             bound = self._server.add_insecure_port(f"unix:{path}")
@@ -123,6 +129,8 @@ class RuntimeServer:
         await self._tasks.close()
         await self._network.close()
         await self._shim.stop()
+        if self._plugins is not None:
+            await self._plugins.close()
         if self._remover is not None:
             self._remover.shutdown(wait=True, cancel_futures=False)
         self._config.socket_path.unlink(missing_ok=True)
@@ -144,6 +152,7 @@ class RuntimeServer:
         sandboxes = SandboxCalls(
             table, self._shim, self._network, containers, self._ids, remover, self._streaming
         )
+        self._plugins = containers.plugins
         sandboxes.clean_up()
         calls = [
             *NodeCalls(self._shim, self._network).unary(),

@@ -20,6 +20,7 @@ from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import SandboxRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
+from podling.node.runtime.nripb import nri_pb2 as nri
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.protocol import ShimError
 from podling.node.runtime.streaming.pod_ports import PodPorts
@@ -60,6 +61,7 @@ class SandboxCalls:
         self._shim = shim
         self._network = network
         self._containers = containers
+        self._notify = containers.plugins.notify
         self._ids = ids
         self._remover = remover
         self._streaming = streaming
@@ -89,12 +91,14 @@ class SandboxCalls:
         isolation.check_sandbox(request.config, offered[record.level])
         try:
             await self._create(record)
+            await self._notify(nri.RunPodSandbox, record)
             self._check(request)  # Again: the same request may have overtaken this one.
             self._table.files.make_sandbox(record)
         except NetworkError as error:
             raise CriError("unavailable", f"failed to set up the pod's network: {error}") from None
         except (OSError, CriError, ShimError, ShimGone) as error:
             await self._release(record.id)
+            await self._notify(nri.RemovePodSandbox, record)
             self._remove_folder(self._table.files.folder(record.id))
             raise CriError("unavailable" if self._shim.trouble else "unknown", str(error)) from None
         self._table.add_sandbox(record)
@@ -118,6 +122,7 @@ class SandboxCalls:
                 await self._containers.remove(container)
             self._remove_folder(self._table.files.delete_sandbox(record.id))
             self._table.drop_sandbox(record)
+            await self._notify(nri.RemovePodSandbox, record)
         return cri.RemovePodSandboxResponse()
 
     async def PodSandboxStatus(
@@ -151,8 +156,11 @@ class SandboxCalls:
         self, request: cri.UpdatePodSandboxResourcesRequest
     ) -> cri.UpdatePodSandboxResourcesResponse:
         record = self._table.sandbox(request.pod_sandbox_id)
+        await self._notify(nri.UpdatePodSandbox, record, request.resources)
+        record = self._table.sandbox(record.id)  # It may have been removed meanwhile.
         self._containers.cgroups.update_sandbox(record, request.resources)
         self._table.files.save_sandbox(record)
+        await self._notify(nri.PostUpdatePodSandbox, record)
         return cri.UpdatePodSandboxResourcesResponse()
 
     async def PortForward(self, request: cri.PortForwardRequest) -> cri.PortForwardResponse:
@@ -220,6 +228,7 @@ class SandboxCalls:
             await self._containers.stop(container, grace=0)
         self._containers.cgroups.remove(record.id)
         if record.ready:
+            await self._notify(nri.StopPodSandbox, record)
             await self._release(record.id)
         if record.ready:  # Unless another call has stopped it meanwhile.
             self._table.stop_sandbox(record)

@@ -40,6 +40,7 @@ async def _serve(options: RuntimeOptions, router: Router | None, shim: int) -> i
         images=ImageTable(options.layout),
         environment={"PATH": os.environ.get("PATH", os.defpath)},
         registry_mirror=options.registry_mirror,
+        nri_socket=options.nri_socket,
     )
     cidrs = [str(options.pod_cidr)]
     try:

@@ -37,6 +37,7 @@ class RuntimeOptions:
     socket: Path
     pod_cidr: IPv4Network
     registry_mirror: str
+    nri_socket: Path | None
 
     def router(self) -> Router | None:
         """None for loopback addresses. It lasts while a process that called this lives."""
@@ -48,8 +49,9 @@ class RuntimeOptions:
 def run(options: RuntimeOptions) -> int:
     """Serve until a signal comes or the shim dies; returns the exit code. Raises OSError."""
     logs.configure("runtime")
-    if _listening_process(options.socket):
-        raise OSError(errno.EADDRINUSE, "another runtime serves it", str(options.socket))
+    for path in (options.socket, options.nri_socket):
+        if path and _listening_process(path):
+            raise OSError(errno.EADDRINUSE, "another runtime serves it", str(path))
     options.state.mkdir(mode=0o700, parents=True, exist_ok=True)
     os.chdir(options.state)
     with open("lock", "w") as lock:
