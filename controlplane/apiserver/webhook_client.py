@@ -15,6 +15,7 @@ import orjson
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tls import verifying_context
 from podling.kube.objects.meta import Object
 
 ANSWER_SECONDS = 30.0
@@ -109,4 +110,4 @@ class WebhookClient:
 @lru_cache(maxsize=64)
 def _context(bundle: str) -> ssl.SSLContext:
     """Trusts the authorities in a `caBundle` alone; without one those that the host trusts."""
-    return ssl.create_default_context(cadata=base64.b64decode(bundle).decode() if bundle else None)
+    return verifying_context(cadata=base64.b64decode(bundle).decode())

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import yaml
 
+from podling.aiokit.tls import verifying_context
 from podling.kube.client import exec_credentials
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
 
@@ -53,7 +54,7 @@ class Kubeconfig:
         if not self.server.startswith("https:"):
             return None
         try:
-            context = ssl.create_default_context(cadata=self.ca.decode() or None)
+            context = verifying_context(cadata=self.ca.decode())
             if self.insecure:
                 context.check_hostname = False
                 context.verify_mode = ssl.CERT_NONE

@@ -9,6 +9,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from podling.aiokit.tls import verifying_context
+
 
 class Authority:
     """Issues certificates for 127.0.0.1, as files in one folder."""
@@ -28,7 +30,7 @@ class Authority:
         return context
 
     def client(self, name: str) -> ssl.SSLContext:
-        context = ssl.create_default_context(cafile=str(self.ca))
+        context = verifying_context(cafile=str(self.ca))
         context.load_cert_chain(*self.issue(name))
         return context
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import ssl
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -10,6 +9,7 @@ import aiohttp
 import jwt
 
 from podling.aiokit.clock import WallClock
+from podling.aiokit.tls import verifying_context
 from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
@@ -66,7 +66,7 @@ class OidcTokens:
 
     async def _fetch(self) -> dict[str | None, jwt.PyJWK]:
         issuer = self._config.issuer_url
-        context = ssl.create_default_context(cafile=self._config.ca_file or None)
+        context = verifying_context(cafile=self._config.ca_file)
         async with aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(ssl=context),
             timeout=aiohttp.ClientTimeout(total=TIMEOUT),

@@ -13,6 +13,7 @@ from yarl import URL
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Upgrade
+from podling.aiokit.tls import verifying_context
 from podling.controlplane.apiserver.rest.logs import LogStream, NodeAddress
 from podling.controlplane.apiserver.rest.proxy_targets import Target
 
@@ -33,7 +34,7 @@ class KubeletClientFiles:
 
 def client_context(files: KubeletClientFiles) -> ssl.SSLContext:
     """Raises OSError. Node agents are known by the address in their certificate."""
-    context = ssl.create_default_context(ssl.Purpose.SERVER_AUTH, cafile=files.ca)
+    context = verifying_context(cafile=files.ca)
     context.load_cert_chain(files.certificate, files.key)
     return context
 
