@@ -14,7 +14,7 @@ from podling.launcher.layout import Layout
 
 NAME = "forkserver"
 MODULE = "podling.launcher.forking.processes"
-PYTHON = (sys.executable, "-I", "-m", "podling.node.runtime.shim.read_only_python")
+READ_ONLY = ("-I", "-m", "podling.node.runtime.shim.read_only_python")
 """It forks shims, whose executable containers must not be able to change."""
 TIMEOUT = 60.0
 """Seconds; it answers within milliseconds, unless the machine is busy."""
@@ -104,10 +104,11 @@ def start_fork_server(
     try:
         if warm_server.request_fork(warm_server.address(), layout.root, descriptors):
             return None
+        python = (sys.executable, *READ_ONLY)
         with layout.log(NAME).open("ab") as output:
             process = subprocess.Popen(
                 # Isolated from the user's PYTHON* variables, so that byte-code is used and kept.
-                [*PYTHON, "-I", "-m", MODULE, layout.root, *map(str, descriptors)],
+                [*python, "-I", "-m", MODULE, layout.root, *map(str, descriptors)],
                 pass_fds=list(descriptors),
                 start_new_session=True,
                 stdin=subprocess.DEVNULL,

@@ -114,7 +114,8 @@ def request_fork(address: str, root: Path, descriptors: Descriptors) -> int | No
 
 def serve(address: str, serve_cluster: Serve, idle: float = IDLE_SECONDS) -> None:
     """Wait at `address` to be needed; returns when it has not been for `idle` seconds."""
-    code = _code()
+    files = _imported_files()  # once: what the standard library imports on first use is no change
+    code = _stamps(files)
     os.chdir("/")
     setproctitle("podling: warm fork server, for the next cluster")
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # so that the kernel reaps
@@ -125,13 +126,13 @@ def serve(address: str, serve_cluster: Serve, idle: float = IDLE_SECONDS) -> Non
             return
         server.listen()
         server.settimeout(idle)
-        while code == _code():
+        while code == _stamps(files):
             try:
                 connection, _ = server.accept()
             except TimeoutError:
                 return
             with connection, contextlib.suppress(OSError, ValueError, LookupError, TypeError):
-                if _is_our_like(connection) and code == _code():
+                if _is_our_like(connection) and code == _stamps(files):
                     _serve_one(server, connection, serve_cluster)
 
 
@@ -210,14 +211,19 @@ def _is_our_like(connection: socket.socket) -> bool:
     return same and user == os.geteuid()
 
 
-def _code() -> frozenset[tuple[str, int, int]]:
-    """The imported files and their data, each with a stamp that changes with the file."""
+def _imported_files() -> set[str]:
+    """The files of all modules, and the package's data."""
     files = {getattr(module, "__file__", None) for module in tuple(sys.modules.values())}
     package = Path(podling.__file__).parent
     files.update(map(str, package.glob("*/data/*")))
+    return {str(file) for file in files if file}
+
+
+def _stamps(files: set[str]) -> frozenset[tuple[str, int, int]]:
+    """Changes when one of the files does."""
     found = set()
-    for file in files - {None}:
+    for file in files:
         with contextlib.suppress(OSError):
-            status = os.stat(str(file))
-            found.add((str(file), status.st_mtime_ns, status.st_ino))
+            status = os.stat(file)
+            found.add((file, status.st_mtime_ns, status.st_ino))
     return frozenset(found)

@@ -6,6 +6,7 @@ lost its data does not begin again under its old name, having forgotten what it 
 """
 
 import logging
+import os
 import stat
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -93,15 +94,16 @@ def _config(
 def _check_usable(directory: Path) -> None:
     """Raises ForeignDirectory."""
     try:
-        of_etcd = (directory / ETCD_FOLDER).exists()
-        is_file = directory.exists() and not directory.is_dir()
+        entries = os.listdir(directory)
+    except FileNotFoundError:
+        return
+    except NotADirectoryError:
+        raise ForeignDirectory(f"--data-dir {directory} is not a directory") from None
     except OSError as error:
         raise ForeignDirectory(
             f"--data-dir {directory} cannot be used: {error.strerror}"
         ) from error
-    if is_file:
-        raise ForeignDirectory(f"--data-dir {directory} is not a directory")
-    if of_etcd:
+    if ETCD_FOLDER in entries:
         raise ForeignDirectory(
             f"{directory} is a data directory of etcd, which is not read here: give this member a "
             "directory of its own with --data-dir"
