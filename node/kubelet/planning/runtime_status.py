@@ -5,7 +5,7 @@ Times are seconds since the Unix epoch; 0 means that it has not happened.
 
 import enum
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning.resources import LinuxResources
@@ -58,7 +58,7 @@ class Container:
     """Hash of what may change in a container's spec (see container_config.spec_hash)."""
     log_path: str = ""
     """Absolute path of its log."""
-    user: Object | None = None
+    user: Object | None = field(default=None, hash=False)
     """As in a container's status; None if the runtime does not say."""
     resources: LinuxResources | None = None
     """None: the runtime does not report them."""

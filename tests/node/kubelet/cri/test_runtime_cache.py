@@ -1,3 +1,5 @@
+from dataclasses import replace
+
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache, Snapshot
 from podling.node.kubelet.planning.runtime_status import Container
 from tests.node.kubelet.builders import exited, running, sandbox
@@ -18,8 +20,9 @@ def test_an_older_snapshot_never_replaces_a_newer_one() -> None:
 
 def test_what_says_nothing_new_is_not_news() -> None:
     cache = RuntimeCache()
-    cache.apply(snapshot(1, running()))
-    assert not cache.apply(snapshot(2, running()))
+    with_user = replace(running(), user={"linux": {"uid": 7}})
+    cache.apply(snapshot(1, with_user))
+    assert not cache.apply(snapshot(2, with_user))
     assert cache.apply(snapshot(3, exited()))
 
 
