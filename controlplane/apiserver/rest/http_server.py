@@ -6,15 +6,18 @@ without a task in between (`stream_sink`), so that one event reaches a thousand 
 thousand tasks. When the peer goes, the task that works for it is cancelled.
 """
 
+import asyncio
 import socket
 import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Protocol
 from urllib.parse import parse_qsl
 
 from aiohttp import web
 from aiohttp.helpers import rfc822_formatted_time
+from aiohttp.http_exceptions import HttpProcessingError, LineTooLong
 from multidict import CIMultiDict
 
 from podling.aiokit import http_upgrade
@@ -38,6 +41,8 @@ BACKLOG = 4096
 
 REQUEST_LINE_MAX = 256 << 10
 """Bytes: a label selector as long as a command line takes it (128 KiB), percent-encoded in part."""
+HEADER_MAX = 32 << 10
+"""Bytes: an OIDC token with hundreds of groups."""
 PARTS_MAX = 100
 """Parameters of one query, and segments of one path."""
 
@@ -95,6 +100,26 @@ def server_context(files: TlsFiles) -> ssl.SSLContext:
     return context
 
 
+class StatusProtocol(web.RequestHandler):
+    """One connection. What is not valid HTTP gets a Status, and leaves no traceback in the log."""
+
+    def handle_error(
+        self,
+        request: web.BaseRequest,
+        status: int = 500,
+        exc: BaseException | None = None,
+        message: str | None = None,
+    ) -> web.StreamResponse:
+        if not isinstance(exc, HttpProcessingError) or request.writer.output_size:
+            return super().handle_error(request, status, exc, message)
+        # aiohttp's own message quotes the request, with its credentials.
+        error: errors.ApiError = errors.BadRequest("the request is not valid HTTP")
+        if isinstance(exc, LineTooLong):
+            text = f"the request line or a header is longer than {exc.args[1]} bytes"
+            error = errors.ApiError(text, code=431, reason=errors.RequestEntityTooLarge.REASON)
+        return WholeResponse(error_response(error), keep_alive=False)
+
+
 class HttpServer:
     """Component: serves from `start` to `stop`."""
 
@@ -122,12 +147,15 @@ class HttpServer:
     async def start(self) -> None:
         """Raises OSError if an address is in use or a file cannot be read."""
         config = self._config
-        server = web.Server(
-            self._serve,
-            handler_cancellation=True,
+        server = web.Server(self._serve, handler_cancellation=True)
+        protocol = partial(
+            StatusProtocol,
+            server,
+            loop=asyncio.get_running_loop(),
             access_log=None,
             keepalive_timeout=KEEP_ALIVE,
             max_line_size=REQUEST_LINE_MAX,
+            max_field_size=HEADER_MAX,
             auto_decompress=False,
         )
         self._runner = web.ServerRunner(server, shutdown_timeout=config.drain_seconds)
@@ -144,7 +172,7 @@ class HttpServer:
             self.port = own.getsockname()[1]
             listeners.append(own)
         for listener in listeners:
-            acceptor = Acceptor(listener, context, server, config.timeouts, self._on_death)
+            acceptor = Acceptor(listener, context, protocol, config.timeouts, self._on_death)
             self._acceptors.append(acceptor)
             acceptor.start()
 

@@ -294,3 +294,15 @@ async def test_a_watch_over_a_web_socket_has_a_message_for_each_event(
         assert (await watch.receive_json())["type"] == "ADDED"
         await admin.delete(f"{CONFIG_MAPS}/a")
         assert (await watch.receive_json())["type"] == "DELETED"
+
+
+@pytest.mark.parametrize(
+    ("query", "header", "code", "kind"),
+    [(257, 1, 431, "Status"), (1, 33, 431, "Status"), (200, 20, 200, "ConfigMapList")],
+)
+async def test_a_head_of_too_many_kibibytes_gets_a_status(
+    admin: aiohttp.ClientSession, query: int, header: int, code: int, kind: str
+) -> None:
+    params, headers = {"a": "a" * (query << 10)}, {"A": "a" * (header << 10)}
+    async with admin.get(CONFIG_MAPS, params=params, headers=headers) as answer:
+        assert (answer.status, (await answer.json())["kind"]) == (code, kind)
