@@ -56,6 +56,8 @@ class Case:
     clients: int = 1
     then: str = ""
     """What is read right after it."""
+    linger: float = 0.0
+    """Seconds for which the work that it causes in the background is watched, too."""
 
 
 def config_map(data: dict[str, str], name: str = "wide") -> bytes:
@@ -93,6 +95,16 @@ def definition() -> bytes:
     )
 
 
+def large_definition() -> bytes:
+    """With 110,000 values: as dense as Argo CD's, and nearly as large as the store takes."""
+    name = f"large{time.monotonic_ns()}"
+    large = orjson.loads(definition().replace(b"ote", name.encode()))
+    part = {"type": "object", "properties": {f"key{n}": {"type": "string"} for n in range(100)}}
+    schema = large["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    schema["properties"] = {f"part{n}": part for n in range(540)}
+    return orjson.dumps(large)
+
+
 YAML, PROTOBUF = "application/yaml", "application/vnd.kubernetes.protobuf"
 JSON_PATCH, STRATEGIC = "application/json-patch+json", "application/strategic-merge-patch+json"
 CASES = (
@@ -106,6 +118,7 @@ CASES = (
          lambda: config_map({"a": "x, [y]\n" * 370_000})),
     Case("JSON: 29,000 keys", "POST", CONFIG_MAPS,
          lambda: config_map({f"k{n}": "v" for n in range(29_000)})),
+    Case("JSON: a definition of 1.4 MB", "POST", DEFINITIONS, large_definition, linger=10),
     Case("JSON: 40,000 unknown fields", "POST", CONFIG_MAPS,
          lambda: orjson.dumps({f"k{n}": n for n in range(40_000)})),
     Case("JSON: a pod of 2,800 containers", "POST", PODS, lambda: pod("wide", 2_800)),
@@ -176,6 +189,7 @@ async def measure(core: ApiCore, case: Case) -> tuple[int, Turns]:
     answers = await asyncio.gather(*(ask(core, case, body) for _ in range(case.clients)))
     if case.then:
         assert await ask(core, Case("", "GET", case.then), b"") == 200
+    await asyncio.sleep(case.linger)
     watching.cancel()
     return answers[0], turns
 

@@ -14,7 +14,7 @@ import orjson
 
 MAX_DEPTH = 200
 """Nesting. What is read here has to be written again, and orjson writes 254 levels."""
-MAX_VALUES = 50_000
+MAX_VALUES = 130_000
 """Of any type, at any depth."""
 MAX_DUPLICATES = 100
 """Keys that are named."""
@@ -53,7 +53,7 @@ def weigh(body: bytes) -> int:
 
 
 def has_more_values(body: bytes, most: int = MAX_VALUES) -> bool:
-    """Whether JSON has more than `most` values. Costs 10 ms at most, whatever is in 3 MB."""
+    """Whether JSON has more than `most` values. It is not parsed for that."""
     if len(body) <= most or weigh(body) <= most:
         return False
     plain = body.replace(b"\\\\", b"").replace(b'\\"', b"")

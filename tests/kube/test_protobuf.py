@@ -145,10 +145,10 @@ def test_a_schema_in_a_custom_resource_definition() -> None:
             "malformed",
         ),
         (b"k8s\0" + b"\x0a\0" * 100, "more than 16 fields"),
-        (envelope("v1", "PodList", b"\x12\0" * 50_001), "more than 50000 items"),
+        (envelope("v1", "PodList", b"\x12\0" * 130_001), "more than 130000 items"),
         (
-            b"k8s\0" + field(2, b"[" + b"[]," * 50_000 + b"[]]") + field(4, "application/json"),
-            "more than 50000 values",
+            b"k8s\0" + field(2, b"[" + b"[]," * 130_000 + b"[]]") + field(4, "application/json"),
+            "more than 130000 values",
         ),
     ],
     ids=lambda value: repr(value)[:24],

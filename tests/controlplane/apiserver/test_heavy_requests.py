@@ -36,9 +36,9 @@ BODIES: dict[str, tuple[str, bytes, int]] = {
     "many keys": ("json", WIDE, 201),
     "many lists": ("json", b"[" + b"[]," * (MEGABYTES // 3 - 2) + b"[]]", 400),
     "deep lists": ("json", b"[" * MEGABYTES, 400),
-    "many duplicates": ("json", b"{" + b'"a":1,' * (MANY - 2) + b'"a":1}', 422),
+    "many duplicates": ("json", b"{" + b'"a":1,' * 9999 + b'"a":1}', 422),
     "many unknown fields": (
-        "json", b"{" + b",".join(b'"%d":1' % n for n in range(MANY - 2)) + b"}", 422,
+        "json", b"{" + b",".join(b'"%d":1' % n for n in range(9999)) + b"}", 422,
     ),
     "empty protobuf messages": ("vnd.kubernetes.protobuf", b"k8s\0" + b"\x0a\0" * 9999, 400),
 }  # fmt: skip
@@ -98,7 +98,7 @@ async def test_a_patch_cannot_make_more_of_an_object_than_a_body_can(api: Api) -
     copies = [{"op": "copy", "from": "/spec/containers", "path": f"/spec/{n}"} for n in range(20)]
     reply = await api.patch(f"{PODS}/a", copies, "json-patch")
     assert reply.status == 422
-    assert "more than 50000 values" in reply.json["message"]
+    assert f"more than {MANY} values" in reply.json["message"]
 
 
 async def test_the_thread_returns_and_raises_what_the_function_does() -> None:
@@ -188,12 +188,15 @@ async def test_long_work_in_the_loop_takes_turns(monkeypatch: pytest.MonkeyPatch
     assert len(set(steps)) == len(steps) == 20
 
 
-async def test_an_object_is_counted_with_its_defaults(api: Api) -> None:
+async def test_an_object_is_counted_with_its_defaults(
+    api: Api, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("podling.controlplane.apiserver.registry.registry.VALUES_MAX", 3000)
     body = pod("a")
-    body["spec"]["containers"] = [container(n) for n in range(5000)]
+    body["spec"]["containers"] = [container(n) for n in range(500)]
     reply = await api.post(PODS, body)
     assert reply.status == 422
-    assert "must not have more than 30000 values" in reply.json["message"]
+    assert "must not have more than 3000 values" in reply.json["message"]
 
 
 async def test_an_object_that_has_too_many_values_can_be_made_smaller(api: Api) -> None:
@@ -208,3 +211,10 @@ async def test_an_object_that_has_too_many_values_can_be_made_smaller(api: Api) 
     assert (await api.patch(url, {"data": {"one": "more"}})).status == 422
     assert (await api.patch(url, {"metadata": {"finalizers": None}})).status == 200
     assert (await api.delete(url)).status == 200
+
+
+async def test_an_object_as_large_as_etcd_takes_and_as_dense_as_a_schema_is_kept(api: Api) -> None:
+    data = {"properties": [{f"field{n}": {"type": "string"} for n in range(50_000)}]}
+    revisions = "/apis/apps/v1/namespaces/default/controllerrevisions"
+    sent = {"metadata": {"name": "a"}, "revision": 1, "data": data}
+    assert (await api.create(revisions, sent))["data"] == data

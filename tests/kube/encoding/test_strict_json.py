@@ -81,7 +81,7 @@ def test_any_bytes_are_json_or_a_json_error(body: bytes) -> None:
 def test_values_are_counted_and_text_is_none(body: bytes, refused: bool) -> None:
     assert strict_json.has_more_values(body) is refused
     if refused:
-        with pytest.raises(JsonError, match="more than 50000 values"):
+        with pytest.raises(JsonError, match="more than 130000 values"):
             strict_json.loads(body)
 
 
