@@ -1,8 +1,9 @@
 """Check an object against its type, and describe types to clients.
 
 `check` does to freshly parsed JSON what a typed decoder does on its way into a struct: it finds
-values of the wrong type, drops nulls and unknown fields, brings quantities and times into their
-canonical form; then it looks for required fields and for values outside an enumeration.
+values of the wrong type, drops nulls, unknown fields and those of disabled feature gates, brings
+quantities and times into their canonical form; then it looks for required fields and for values
+outside an enumeration.
 """
 
 import binascii
@@ -11,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from podling.kube import schema_table, unmarshal_errors
+from podling.kube.feature_gates import DISABLED_FIELDS
 from podling.kube.kinds import Kind
 from podling.kube.objects import quantity, timestamps
 from podling.kube.objects.field_errors import TYPE_INVALID, FieldError
@@ -29,8 +31,11 @@ _ZERO = {
 }  # fmt: skip
 _MAY_BE_LEFT_OUT = frozenset(
     {
+        ("io.k8s.api.batch.v1.PodFailurePolicy", "rules"),
         ("io.k8s.api.core.v1.Event", "metadata"),
         ("io.k8s.api.core.v1.LimitRangeSpec", "limits"),
+        ("io.k8s.api.core.v1.ScaleIOPersistentVolumeSource", "secretRef"),
+        ("io.k8s.api.core.v1.ScaleIOVolumeSource", "secretRef"),
         ("io.k8s.api.discovery.v1.EndpointSlice", "endpoints"),
         ("io.k8s.api.rbac.v1.ClusterRole", "rules"),
         ("io.k8s.api.rbac.v1.Role", "rules"),
@@ -42,14 +47,21 @@ _CRD_TYPES = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1"
 _SCHEMA_TYPE = f"{_CRD_TYPES}.JSONSchemaProps"
 _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
     "io.k8s.api.core.v1.HTTPHeader": {"value": str},
+    "io.k8s.api.core.v1.ISCSIPersistentVolumeSource": {"lun": int},
+    "io.k8s.api.core.v1.ISCSIVolumeSource": {"lun": int},
+    "io.k8s.api.core.v1.PreferredSchedulingTerm": {"preference": dict},
     "io.k8s.api.core.v1.SleepAction": {"seconds": int},
     "io.k8s.api.core.v1.Sysctl": {"value": str},
+    "io.k8s.api.resource.v1.ResourcePool": {"generation": int},
     "io.k8s.api.storage.v1.CSIDriver": {"spec": dict},
+    "io.k8s.api.storage.v1.CSINode": {"spec": dict},
     "io.k8s.api.storage.v1.TokenRequest": {"audience": str},
     f"{_CRD_TYPES}.CustomResourceDefinitionVersion": {"served": bool, "storage": bool},
 }
 """Required too, but Go decodes a missing one as its zero value, which is valid."""
-_IRREGULAR = frozenset({_SCHEMA_TYPE, *_ZERO_IF_LEFT_OUT})
+_DROPPED_MAX = 20
+"""Dropped fields that are named."""
+_IRREGULAR = frozenset({_SCHEMA_TYPE, *_ZERO_IF_LEFT_OUT, *DISABLED_FIELDS})
 
 
 @dataclass(slots=True)
@@ -59,6 +71,8 @@ class Findings:
     errors: list[FieldError] = field(default_factory=list)
     unknown: list[str] = field(default_factory=list)
     """Paths of unknown fields. Whether they matter is the request's `fieldValidation`."""
+    dropped: tuple[str, ...] = ()
+    """Warnings about the fields of disabled feature gates."""
     keep_empty: bool = False
     """Leave empty fields where they are, though the type omits them."""
     root: str = ""
@@ -136,8 +150,13 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
 
 
 def _irregular(kind: Type, obj: Object, path: _Path, findings: Findings) -> None:
-    """What Go's decoder does to a type beyond its published definition."""
-    if kind.name == _SCHEMA_TYPE:
+    """What kube-apiserver does to a type beyond its published definition."""
+    if disabled := DISABLED_FIELDS.get(kind.name):
+        for name in disabled:
+            if obj.pop(name, None) is not None and len(findings.dropped) < _DROPPED_MAX:
+                text = f"ignored, because the feature gate {disabled[name]} is disabled"
+                findings.dropped += (f"{_text((path, name))}: {text}",)
+    elif kind.name == _SCHEMA_TYPE:
         _nested_schemas(obj, path, findings)
     elif not findings.keep_empty:
         zeros = _ZERO_IF_LEFT_OUT[kind.name]

@@ -29,6 +29,7 @@ from podling.controlplane.apiserver.documents.openapi import OpenApi
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.new_objects import NewObjects
 from podling.controlplane.apiserver.registry.access_plugins import (
+    DeviceAdminAccess,
     EscalationPrevention,
     NodeRestriction,
     SignerPermissions,
@@ -327,6 +328,7 @@ class ApiCore:
         always = (
             EscalationPrevention(self.access),
             SignerPermissions(self.access),
+            DeviceAdminAccess(self._existing(NAMESPACE)),
         )
         return Registry(
             RegistryDependencies(

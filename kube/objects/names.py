@@ -29,8 +29,9 @@ _CONFIG_KEY_RE = re.compile(_CONFIG_KEY)
 _PORT_NAME_RE = re.compile(_PORT_NAME)
 
 
-def _too_long(limit: int) -> str:
-    return f"must be no more than {limit} bytes"
+def _too_long(limit: int, unit: str = "characters") -> str:
+    """Upstream counts bytes, but calls them so only in labels."""
+    return f"must be no more than {limit} {unit}"
 
 
 def _regex_error(text: str, pattern: str, *examples: str) -> str:
@@ -78,7 +79,9 @@ _CONFIG_KEY_TEXT = _regex_error(
 
 def dns_label_errors(value: str) -> list[str]:
     """RFC 1123 label: namespaces, containers, volumes."""
-    return _check(value, _LABEL_RE, DNS_LABEL_MAX, _LABEL_TEXT)
+    is_domain = "." in value and _SUBDOMAIN_RE.fullmatch(value)
+    text = "must not contain dots" if is_domain else _LABEL_TEXT
+    return _check(value, _LABEL_RE, DNS_LABEL_MAX, text)
 
 
 def dns_subdomain_errors(value: str) -> list[str]:
@@ -97,13 +100,15 @@ def rfc1035_label_errors(value: str) -> list[str]:
 
 
 def label_value_errors(value: str) -> list[str]:
-    return _check(value, _LABEL_VALUE_RE, LABEL_VALUE_MAX, _LABEL_VALUE_TEXT)
+    return _check(value, _LABEL_VALUE_RE, LABEL_VALUE_MAX, _LABEL_VALUE_TEXT, "bytes")
 
 
-def _check(value: str, pattern: re.Pattern[str], limit: int, text: str) -> list[str]:
+def _check(
+    value: str, pattern: re.Pattern[str], limit: int, text: str, unit: str = "characters"
+) -> list[str]:
     if len(value) <= limit and pattern.fullmatch(value):  # All patterns are of ASCII only.
         return []
-    errors = [_too_long(limit)] if len(value.encode("utf-8", "replace")) > limit else []
+    errors = [_too_long(limit, unit)] if len(value.encode("utf-8", "replace")) > limit else []
     if pattern.fullmatch(value) is None:
         errors.append(text)
     return errors
@@ -125,7 +130,7 @@ def qualified_name_errors(value: str) -> list[str]:
     if not name:
         errors.append("name part must be non-empty")
     elif len(name.encode("utf-8", "replace")) > LABEL_VALUE_MAX:
-        errors.append(f"name part {_too_long(LABEL_VALUE_MAX)}")
+        errors.append(f"name part {_too_long(LABEL_VALUE_MAX, 'bytes')}")
     if _QUALIFIED_RE.fullmatch(name) is None:
         errors.append(f"name part {_QUALIFIED_TEXT}")
     return errors

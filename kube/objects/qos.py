@@ -1,4 +1,4 @@
-"""The quality of service of a pod, which follows from its containers' resources."""
+"""The quality of service of a pod, which follows from its own or its containers' resources."""
 
 from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
@@ -10,6 +10,8 @@ def qos_class(spec: Object) -> str:
     """Guaranteed, Burstable or BestEffort (document "Pod Quality of Service Classes")."""
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     amounts = [container.get("resources") or {} for container in containers]
+    if (own := spec.get("resources")) and (own.get("requests") or own.get("limits")):
+        amounts = [own]
     if not any(_positive(one.get(field)) for one in amounts for field in ("requests", "limits")):
         return "BestEffort"
     return "Guaranteed" if all(map(_is_guaranteed, amounts)) else "Burstable"

@@ -11,12 +11,18 @@ from podling.controlplane.apiserver.access import (
 from podling.controlplane.apiserver.access.escalation import EscalationCheck
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
+from podling.controlplane.apiserver.registry.existing import Existing
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.strategies.certificate_requests import parse_request
+from podling.controlplane.apiserver.strategies.rules import value_at
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube import kinds
-from podling.kube.objects import errors
+from podling.kube.objects import errors, meta
+
+ADMIN_ACCESS = "resource.kubernetes.io/admin-access"
+"""A label of namespaces."""
+_CLAIMS = (kinds.RESOURCE_CLAIM, kinds.RESOURCE_CLAIM_TEMPLATE)
 
 
 class NodeRestriction:
@@ -97,3 +103,43 @@ def _subject_refusal(admission: Admission) -> str:
     named = subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)
     organizations = [str(attribute.value) for attribute in named]
     return signer_permissions.subject_refusal(spec["signerName"], organizations)
+
+
+class DeviceAdminAccess:
+    """Only claims in a namespace with the label ADMIN_ACCESS reach devices that others use."""
+
+    def __init__(self, namespaces: Existing) -> None:
+        self._namespaces = namespaces
+
+    async def mutate(self, admission: Admission) -> None:
+        """It changes nothing."""
+
+    async def validate(self, admission: Admission) -> None:
+        if admission.kind not in _CLAIMS:
+            return
+        added = _admin_access_paths(admission.obj) - _admin_access_paths(admission.old)
+        if not added:
+            return
+        namespace = await self._namespaces.find(admission.namespace)
+        if meta.labels(namespace or {}).get(ADMIN_ACCESS) != "true":
+            text = (
+                f"admin access to devices requires the `{ADMIN_ACCESS}: true` label on the "
+                "containing namespace"
+            )
+            cause = errors.FieldError.forbidden(min(added), text)
+            raise errors.Invalid(kind=admission.kind, name=admission.name, errors=[cause])
+
+
+def _admin_access_paths(obj: meta.Object | None) -> set[str]:
+    """Where a claim or its template has admin access."""
+    lists = (
+        "spec.devices.requests",
+        "spec.spec.devices.requests",
+        "status.allocation.devices.results",
+    )
+    return {
+        f"{path}[{index}].adminAccess"
+        for path in lists
+        for index, item in enumerate(value_at(obj, path) or ())
+        if item.get("exactly", item).get("adminAccess")
+    }

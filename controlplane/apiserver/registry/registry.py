@@ -58,7 +58,7 @@ from podling.kube.patches.field_sets import EMPTY
 ATTEMPTS = 1000
 """Of a change that loses races. Clients do not retry a patch: upstream tries until its timeout."""
 VALUES_MAX = 125_000
-"""In an object that is stored, defaults included: a dense definition of 1.5 MiB has 100,000. A body
+"""In an object that is stored, defaults included: a dense definition of 1.5 MiB has 110,000. A body
 may have more, so that every object that is read can be sent back."""
 MANAGER_MAX = 128
 """Characters of a manager's name."""

@@ -58,4 +58,4 @@ def accept(
         raise Undecodable(kind, strict_json.strict_error(findings.unknown, list(duplicates)))
     if findings.errors and not partial:
         raise errors.Invalid(kind=kind, name=meta.name(obj), errors=findings.errors)
-    return [] if validation == IGNORE else wrong
+    return [*findings.dropped, *(() if validation == IGNORE else wrong)]

@@ -152,7 +152,7 @@ class HttpServer:
             StatusProtocol,
             server,
             loop=asyncio.get_running_loop(),
-            access_log=None,
+            access_log=None,  # type: ignore[arg-type]  # as aiohttp documents it
             keepalive_timeout=KEEP_ALIVE,
             max_line_size=REQUEST_LINE_MAX,
             max_field_size=HEADER_MAX,

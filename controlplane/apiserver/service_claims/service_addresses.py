@@ -146,10 +146,8 @@ class ServiceAddresses:
         if spec.get("type") == "ExternalName" or spec.get("clusterIP") == HEADLESS:
             return _Taken(self._claims, new, "", address_of(old))
         wanted, had = address_of(new), address_of(old)
-        if wanted and wanted == had:
-            return Nothing()
         self._choose_family(new)
-        if dry_run:
+        if dry_run or (wanted and wanted == had):
             return Nothing()
         address = wanted or await self._draw(new)
         mine = not wanted or await self._take(wanted, new)

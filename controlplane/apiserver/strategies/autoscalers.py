@@ -1,7 +1,7 @@
 """HorizontalPodAutoscaler (autoscaling/v2)."""
 
 import copy
-from typing import Any
+from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies import rules
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
@@ -12,7 +12,6 @@ from podling.controlplane.apiserver.strategies.metric_validation import (
 )
 from podling.controlplane.apiserver.strategies.resource_validation import validate_quantity
 from podling.controlplane.apiserver.strategies.rules import at_least, maybe_one_of, not_negative
-from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -35,6 +34,7 @@ MAX_PERIOD, MAX_WINDOW = 1800, 3600
 
 
 class HorizontalPodAutoscalerStrategy(DeclaredStrategy):
+    new_status: ClassVar[Object] = {"desiredReplicas": 0}
     has_status = True
     has_generation = True
     defaults = Defaults({"spec.minReplicas": 1})
@@ -52,10 +52,6 @@ class HorizontalPodAutoscalerStrategy(DeclaredStrategy):
             for field, value in values.items():
                 if given.get(field) is None:
                     given[field] = copy.deepcopy(value)
-
-    def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        super().prepare_create(obj, context)
-        obj["status"] = {"desiredReplicas": 0}
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec, errors = obj.get("spec") or {}, super().validate(obj)

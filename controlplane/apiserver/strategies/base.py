@@ -28,7 +28,8 @@ class BaseStrategy:
     has_status: bool = False
     """The kind has a `/status`: writes to the main resource never change it, and vice versa."""
     new_status: ClassVar[Object] = {}
-    """The status of a new object, where there is one."""
+    """The status of a new object, where there is one. No later status lacks these fields, which
+    typed clients require."""
     status_metadata: ClassVar[tuple[str, ...]] = ("annotations",)
     """What of the metadata a write to `/status` may change: some controllers note there what they
     did."""
@@ -80,6 +81,8 @@ class BaseStrategy:
         new["metadata"] = dict(meta.metadata(old))
         for field in self.status_metadata:
             restore(new["metadata"], {field: metadata[field]} if metadata.get(field) else {}, field)
+        if self.new_status:
+            status = copy.deepcopy(self.new_status) | (status or {})
         if status is not None:
             new["status"] = status
 

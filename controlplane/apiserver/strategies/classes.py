@@ -7,6 +7,7 @@ from podling.controlplane.apiserver.strategies.metadata_validation import valida
 from podling.controlplane.apiserver.strategies.pod_validation import validate_tolerations
 from podling.controlplane.apiserver.strategies.resource_validation import validate_resources
 from podling.controlplane.apiserver.strategies.rules import maybe_one_of
+from podling.controlplane.apiserver.strategies.value_rules import unique
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -65,4 +66,5 @@ class RuntimeClassStrategy(DeclaredStrategy):
         errors += validate_resources({"limits": overhead}, "overhead")
         scheduling = obj.get("scheduling") or {}
         errors += validate_labels(scheduling.get("nodeSelector") or {}, "scheduling.nodeSelector")
+        errors += unique("tolerations")(scheduling, "scheduling")
         return errors + validate_tolerations(scheduling, "scheduling")

@@ -1,11 +1,19 @@
 """Namespace, Node and Lease."""
 
+import re
+
 from podling.controlplane.apiserver.strategies import ip_validation, values_validation
-from podling.controlplane.apiserver.strategies.base import BaseStrategy, restore
+from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
 from podling.controlplane.apiserver.strategies.filling import section
-from podling.controlplane.apiserver.strategies.metadata_validation import validate_labels
+from podling.controlplane.apiserver.strategies.metadata_validation import (
+    finalizer_domain_errors,
+    validate_labels,
+)
 from podling.controlplane.apiserver.strategies.pod_validation import TAINT_EFFECTS
+from podling.controlplane.apiserver.strategies.resource_validation import validate_quantity
+from podling.controlplane.apiserver.strategies.rules import check, value_at
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.controlplane.apiserver.strategies.value_rules import unique
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -13,6 +21,12 @@ from podling.kube.objects.meta import Object
 NAME_LABEL = "kubernetes.io/metadata.name"
 KUBERNETES_FINALIZER = "kubernetes"
 ACTIVE, TERMINATING = "Active", "Terminating"
+
+_FEATURE = re.compile("[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
+_FEATURE_TEXT = (
+    "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., "
+    "MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters and slashes"
+)
 
 
 class NamespaceStrategy(BaseStrategy):
@@ -38,9 +52,9 @@ class NamespaceStrategy(BaseStrategy):
 
     def validate(self, obj: Object) -> list[FieldError]:
         errors = super().validate(obj)
-        for index, finalizer in enumerate((obj.get("spec") or {}).get("finalizers") or ()):
-            path = f"spec.finalizers[{index}]"
-            texts = names.qualified_name_errors(finalizer)
+        path = "spec.finalizers"
+        for finalizer in value_at(obj, path) or ():
+            texts = names.qualified_name_errors(finalizer) or finalizer_domain_errors(finalizer)
             errors += [FieldError.invalid(path, finalizer, text) for text in texts]
         return errors
 
@@ -76,13 +90,15 @@ class NodeStrategy(BaseStrategy):
         """A node agent registers itself with its status, so that stays."""
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        return super().validate_status(new, old) + validate_labels(
-            meta.labels(new), "metadata.labels"
-        )
+        return [
+            *super().validate_status(new, old),
+            *validate_labels(meta.labels(new), "metadata.labels"),
+            *new_errors(_validate_node_status, new, old),
+        ]
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}
-        errors = super().validate(obj)
+        errors = super().validate(obj) + _validate_node_status(obj)
         for index, taint in enumerate(spec.get("taints") or ()):
             errors += _validate_taint(taint, f"spec.taints[{index}]")
         seen: set[tuple[str, str]] = set()
@@ -106,9 +122,30 @@ class NodeStrategy(BaseStrategy):
             text = 'node updates may not change podCIDR except from "" to valid'
             errors.append(FieldError.forbidden("spec.podCIDRs", text))
         if before.get("providerID") and after.get("providerID") != before["providerID"]:
-            text = 'node updates may not change providerID except from "" to valid'
-            errors.append(FieldError.forbidden("spec.providerID", text))
+            text = (
+                f"field cannot be {'modified' if after.get('providerID') else 'cleared'} once set"
+            )
+            errors.append(FieldError.invalid("spec.providerID", None, text))
+        if after.get("externalID") != before.get("externalID"):
+            errors.append(FieldError.forbidden("spec.externalID", "may not be updated"))
         return errors
+
+
+def _validate_node_status(node: Object) -> list[FieldError]:
+    status = node.get("status") or {}
+    errors = check((unique("addresses"), unique("declaredFeatures")), status, "status")
+    for field in ("capacity", "allocatable"):
+        for name, amount in (status.get(field) or {}).items():
+            errors += validate_quantity(amount, f"status.{field}.{name}")
+    features = status.get("declaredFeatures") or []
+    for index, name in enumerate(features):
+        path = f"status.declaredFeatures[{index}]"
+        if not _FEATURE.fullmatch(name):
+            text = f'invalid feature name "{name}": {_FEATURE_TEXT}'
+            errors.append(FieldError.invalid(path, name, text))
+        if index and name < features[index - 1]:
+            errors.append(FieldError.invalid(path, name, "list must be sorted alphabetically"))
+    return errors
 
 
 def _validate_taint(taint: Object, path: str) -> list[FieldError]:

@@ -2,7 +2,14 @@
 
 import re
 
-from podling.controlplane.apiserver.strategies.rules import Rule, check, each, one_of, required
+from podling.controlplane.apiserver.strategies.rules import (
+    Rule,
+    check,
+    each,
+    not_negative,
+    one_of,
+    required,
+)
 from podling.controlplane.apiserver.strategies.value_rules import longest, text, unique, value
 from podling.kube.objects import names
 
@@ -27,6 +34,7 @@ def conditions(field: str) -> Rule:
             required("type"),
             value("type", text(names.qualified_name_errors)),
             one_of("status", "False", "True", "Unknown"),
+            not_negative("observedGeneration"),
             required("lastTransitionTime"),
             required("reason"),
             value("reason", text(reason_errors), longest(1024)),

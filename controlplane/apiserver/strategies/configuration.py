@@ -80,6 +80,12 @@ class SecretStrategy(BaseStrategy):
 class ServiceAccountStrategy(BaseStrategy):
     """References to secrets are not checked: they may come later."""
 
+    def default(self, obj: Object) -> None:
+        """Of a reference only the name counts."""
+        for secret in obj.get("secrets") or ():
+            for field in secret.keys() - {"name"}:
+                del secret[field]
+
 
 def _validate_key(key: str, path: str) -> list[FieldError]:
     return [FieldError.invalid(path, key, text) for text in names.config_key_errors(key)]

@@ -6,9 +6,11 @@ from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy,
 from podling.controlplane.apiserver.strategies.filling import fill_zero, items, section
 from podling.controlplane.apiserver.strategies.metadata_validation import IMMUTABLE
 from podling.controlplane.apiserver.strategies.persistent_volume_sources import driver_name
+from podling.controlplane.apiserver.strategies.persistent_volumes import INLINE_RULES
 from podling.controlplane.apiserver.strategies.resource_validation import validate_quantity
 from podling.controlplane.apiserver.strategies.rules import (
     at_least,
+    check,
     each,
     immutable,
     maybe_one_of,
@@ -176,9 +178,7 @@ def _validate_attached(source: Object, path: str) -> list[FieldError]:
     if name is not None and inline is not None:
         return [FieldError.forbidden(path, detail)]
     if inline is not None:
-        missing = inline.get("csi") is None
-        detail = "has to be specified in the context of inline volumes"
-        return [FieldError.required(f"{path}.inlineVolumeSpec.csi", detail)] if missing else []
+        return check(INLINE_RULES, inline, f"{path}.inlineVolumeSpec")
     if not name:
         detail = "must specify non empty persistentVolumeName"
         return [FieldError.required(f"{path}.persistentVolumeName", detail)]

@@ -1,5 +1,7 @@
 """DaemonSet."""
 
+from typing import ClassVar
+
 from podling.controlplane.apiserver.strategies import rules
 from podling.controlplane.apiserver.strategies.declared import Defaults
 from podling.controlplane.apiserver.strategies.filling import section
@@ -17,6 +19,9 @@ TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 class DaemonSetStrategy(WorkloadStrategy):
     selector_of = "daemonset"
+    new_status: ClassVar[Object] = dict.fromkeys(
+        ("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"), 0
+    )
     defaults = Defaults(
         {"spec.updateStrategy.type": ROLLING_UPDATE, "spec.revisionHistoryLimit": 10}
     )
@@ -41,15 +46,6 @@ class DaemonSetStrategy(WorkloadStrategy):
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
         _count_templates(obj, max(1, _template_generation(obj)))
-        obj["status"] = dict.fromkeys(
-            (
-                "currentNumberScheduled",
-                "numberMisscheduled",
-                "desiredNumberScheduled",
-                "numberReady",
-            ),
-            0,
-        )
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
         super().prepare_update(new, old, context)

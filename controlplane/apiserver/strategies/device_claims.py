@@ -3,8 +3,10 @@
 from collections.abc import Iterator
 
 from podling.controlplane.apiserver.strategies.affinity_validation import validate_node_selector
+from podling.controlplane.apiserver.strategies.condition_rules import conditions
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.device_rules import (
+    BINDING_CONDITIONS,
     CONFIGURATION,
     MAX_CONFIGS,
     SELECTORS,
@@ -14,20 +16,30 @@ from podling.controlplane.apiserver.strategies.device_rules import (
     toleration,
 )
 from podling.controlplane.apiserver.strategies.filling import fill_zero, items
+from podling.controlplane.apiserver.strategies.ip_validation import parse_network
 from podling.controlplane.apiserver.strategies.metadata_validation import (
     IMMUTABLE,
-    validate_template_metadata,
+    validate_claim_template_metadata,
 )
 from podling.controlplane.apiserver.strategies.persistent_volume_sources import driver_name
 from podling.controlplane.apiserver.strategies.rules import (
     check,
     each,
+    one_of,
     required,
     same,
     under,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.value_rules import at_most, text, unique, value
+from podling.controlplane.apiserver.strategies.value_rules import (
+    at_most,
+    longest,
+    pointer,
+    text,
+    unique,
+    value,
+    values,
+)
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -141,6 +153,8 @@ def default_claim(spec: Object) -> None:
             fill_zero(requested, "allocationMode", EXACT_COUNT)
             if requested["allocationMode"] == EXACT_COUNT:
                 fill_zero(requested, "count", 1)
+            for tolerated in items(requested, "tolerations"):
+                fill_zero(tolerated, "operator", "Equal")
 
 
 _RESULT = (
@@ -150,6 +164,42 @@ _RESULT = (
     value("pool", pool_name),
     lambda result, path: label(result.get("device") or "", f"{path}.device"),
 )
+_DEVICE_ID = ("driver", "pool", "device", "shareID")
+
+
+def _interface_address_errors(address: str) -> list[str]:
+    detail = "must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)"
+    return [] if parse_network(address) else [detail]
+
+
+_NETWORK = (
+    value("interfaceName", longest(256)),
+    value("hardwareAddress", longest(128)),
+    value("ips", at_most(16)),
+    values("ips", text(_interface_address_errors)),
+    unique("ips"),
+)
+
+
+def _validate_status_references(claim: Object) -> list[FieldError]:
+    """An allocation is for the claim's requests, and drivers report on allocated devices."""
+    known = frozenset(_request_names(value_at(claim, "spec.devices") or {}))
+    results = value_at(claim, "status.allocation.devices.results") or ()
+    allocated = {tuple(map(result.get, _DEVICE_ID)) for result in results}
+    request = text(lambda name: [] if name in known else [_NO_REQUEST])
+
+    def is_allocated(device: Object, path: str) -> list[FieldError]:
+        if (found := tuple(map(device.get, _DEVICE_ID))) in allocated:
+            return []
+        shown = "/".join(filter(None, found))
+        return [FieldError.invalid(path, shown, "must be an allocated device in the claim")]
+
+    rules = (
+        each("allocation.devices.results", required("request"), value("request", request)),
+        each("allocation.devices.config", values("requests", request)),
+        each("devices", is_allocated),
+    )
+    return check(rules, claim.get("status"), "status")
 
 
 class ResourceClaimStrategy(DeclaredStrategy):
@@ -161,9 +211,15 @@ class ResourceClaimStrategy(DeclaredStrategy):
         value("reservedFor", at_most(MAX_CONSUMERS)),
         each("reservedFor", required("resource"), required("name"), required("uid")),
         unique("reservedFor", "uid", at_key=False),
-        each("allocation.devices.results", *_RESULT),
+        each("allocation.devices.results", *_RESULT, *BINDING_CONDITIONS),
+        each(
+            "allocation.devices.config",
+            one_of("source", "FromClaim", "FromClass"),
+            unique("requests"),
+            *CONFIGURATION,
+        ),
         value("allocation.nodeSelector", validate_node_selector),
-        each("devices", *_RESULT),
+        each("devices", *_RESULT, conditions("conditions"), under("networkData", *_NETWORK)),
     )
 
     def default(self, obj: Object) -> None:
@@ -172,6 +228,7 @@ class ResourceClaimStrategy(DeclaredStrategy):
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
         """What is allocated stays so until it is given back whole."""
         errors, path = super().validate_status(new, old), "status.reservedFor"
+        errors += _validate_status_references(new)
         before, after = value_at(old, "status.allocation"), value_at(new, "status.allocation")
         if before is not None and after is not None and not same(after, before):
             errors.append(FieldError.invalid("status.allocation", after, IMMUTABLE))
@@ -193,7 +250,7 @@ class ResourceClaimStrategy(DeclaredStrategy):
 def _validate_template(obj: Object, path: str) -> list[FieldError]:
     template = obj.get("spec") or {}
     return [
-        *validate_template_metadata(template, "spec.metadata"),
+        *validate_claim_template_metadata(template, "spec"),
         *validate_claim(template.get("spec") or {}, "spec.spec"),
     ]
 
@@ -228,6 +285,6 @@ class DeviceClassStrategy(DeclaredStrategy):
             *SELECTORS,
             value("config", at_most(MAX_CONFIGS)),
             each("config", *CONFIGURATION),
-            value("extendedResourceName", _extended_resource),
+            pointer("extendedResourceName", _extended_resource),
         ),
     )

@@ -16,7 +16,14 @@ from podling.controlplane.apiserver.strategies.rules import (
     required,
     under,
 )
-from podling.controlplane.apiserver.strategies.value_rules import at_most, text, value
+from podling.controlplane.apiserver.strategies.value_rules import (
+    at_most,
+    pointer,
+    text,
+    unique,
+    value,
+    values,
+)
 from podling.kube.cel.device_selectors import compile_selector
 from podling.kube.cel.errors import CelCompileError, CelUnavailable
 from podling.kube.objects import names
@@ -111,7 +118,7 @@ CONFIGURATION = (
 
 SELECTORS = (
     value("selectors", at_most(MAX_SELECTORS)),
-    each("selectors", required("cel"), value("cel.expression", device_expression)),
+    each("selectors", required("cel"), pointer("cel.expression", device_expression)),
 )
 
 TAINT = (
@@ -119,6 +126,33 @@ TAINT = (
     value("value", text(names.label_value_errors)),
     one_of("effect", *EFFECTS),
 )
+
+
+def _binding_pairs(device: Object, path: str) -> list[FieldError]:
+    errors = [
+        FieldError.invalid(f"{path}.{one}", None, f"{one} are required to use {other}")
+        for one, other in (_BINDING_LISTS, _BINDING_LISTS[::-1])
+        if device.get(other) and not device.get(one)
+    ]
+    conditions = set(device.get("bindingConditions") or ())
+    detail = "bindingFailureConditions must not overlap with bindingConditions"
+    return errors + [
+        FieldError.invalid(f"{path}.bindingFailureConditions[{index}]", name, detail)
+        for index, name in enumerate(device.get("bindingFailureConditions") or ())
+        if name in conditions
+    ]
+
+
+_BINDING_LISTS = ("bindingConditions", "bindingFailureConditions")
+BINDING_CONDITIONS = (
+    *(
+        rule
+        for field in _BINDING_LISTS
+        for rule in (value(field, at_most(4)), values(field, label_key), unique(field))
+    ),
+    _binding_pairs,
+)
+"""For a device, and for the result of its allocation."""
 
 
 def toleration(found: Object, path: str) -> list[FieldError]:

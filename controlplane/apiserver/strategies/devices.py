@@ -6,10 +6,13 @@ from typing import Any
 from podling.controlplane.apiserver.strategies.affinity_validation import validate_node_selector
 from podling.controlplane.apiserver.strategies.condition_rules import conditions
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
+from podling.controlplane.apiserver.strategies.device_capacity_validation import (
+    validate_request_policy,
+)
 from podling.controlplane.apiserver.strategies.device_rules import (
+    BINDING_CONDITIONS,
     TAINT,
     label,
-    label_key,
     pool_name,
     qualified_name,
 )
@@ -26,10 +29,10 @@ from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.value_rules import (
     at_most,
     longest,
+    pointer,
     text,
     unique,
     value,
-    values,
 )
 from podling.kube.objects import names, timestamps
 from podling.kube.objects.errors import FieldError
@@ -42,7 +45,7 @@ MAX_ATTRIBUTES = 32
 MAX_COUNTER_SETS = 8
 MAX_VALUE = 64
 WHERE = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
-ATTRIBUTES = ("bool", "int", "string", "version", "bools", "ints", "strings", "versions")
+ATTRIBUTES = ("bool", "int", "string", "version")
 
 _SEMVER = re.compile(
     r"(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)"
@@ -67,8 +70,6 @@ def _validate_attribute(attribute: Object, path: str) -> list[FieldError]:
     rules = (
         value("string", longest(MAX_VALUE)),
         value("version", _version, longest(MAX_VALUE)),
-        values("strings", longest(MAX_VALUE)),
-        values("versions", _version, longest(MAX_VALUE)),
     )
     return check(rules, attribute, path)
 
@@ -84,13 +85,19 @@ def _validate_device(device: Object, path: str) -> list[FieldError]:
         errors += _validate_attribute(attribute, f"{path}.attributes[{name}]")
     for name, amount in capacity.items():
         errors += qualified_name(name, f"{path}.capacity")
+        where = f"{path}.capacity[{name}].requestPolicy"
+        errors += validate_request_policy(amount, where)
         if amount.get("requestPolicy") is not None and not device.get("allowMultipleAllocations"):
             detail = "allowMultipleAllocations must be true"
-            where = f"{path}.capacity[{name}].requestPolicy"
             errors.append(FieldError.forbidden(where, detail))
     return errors + check(_DEVICE, device, path)
 
 
+def _counter_names(counters: Object, path: str) -> list[FieldError]:
+    return [error for name in counters for error in label(name, f"{path}[{name}]")]
+
+
+_COUNTERS = (required("counters"), value("counters", at_most(32), _counter_names))
 _DEVICE = (
     value("taints", at_most(MAX_TAINTS)),
     each("taints", *TAINT),
@@ -98,11 +105,12 @@ _DEVICE = (
         "consumesCounters",
         required("counterSet"),
         value("counterSet", label),
-        required("counters"),
+        *_COUNTERS,
     ),
     unique("consumesCounters", "counterSet", at_key=False),
-    values("bindingConditions", label_key),
-    values("bindingFailureConditions", label_key),
+    value("consumesCounters", at_most(2)),
+    *BINDING_CONDITIONS,
+    pointer("nodeName", text(names.dns_subdomain_errors)),
     value("nodeSelector", validate_node_selector),
 )
 
@@ -126,6 +134,23 @@ def _validate_nodes(spec: Object, path: str) -> list[FieldError]:
     elif len(given) > 1:
         detail = f"exactly one of {listed} is required, but multiple fields are set"
         errors.append(FieldError.invalid(path, f"{{{', '.join(given)}}}", detail))
+    return errors
+
+
+def _validate_device_nodes(spec: Object, path: str) -> list[FieldError]:
+    """Either the slice says where its devices are, or each of them does."""
+    errors, when = [], "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
+    needed = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {when}"
+    for index, device in enumerate(items(spec, "devices")):
+        where = f"{path}.devices[{index}]"
+        given = [f"`{field}`" for field in WHERE if device.get(field)]
+        if given and not spec.get("perDeviceNodeSelection"):
+            detail = f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {when}"
+            errors.append(FieldError.invalid(where, None, detail))
+        elif len(given) > 1:
+            errors.append(FieldError.invalid(where, f"{{{', '.join(given)}}}", needed))
+        elif not given and spec.get("perDeviceNodeSelection"):
+            errors.append(FieldError.required(where, needed))
     return errors
 
 
@@ -162,11 +187,12 @@ class ResourceSliceStrategy(DeclaredStrategy):
             value("nodeName", text(names.dns_subdomain_errors)),
             value("nodeSelector", validate_node_selector),
             _validate_nodes,
+            _validate_device_nodes,
             _validate_counts,
             each("devices", _validate_device),
             unique("devices", "name", at_key=False),
             value("sharedCounters", at_most(MAX_COUNTER_SETS)),
-            each("sharedCounters", required("name"), value("name", label), required("counters")),
+            each("sharedCounters", required("name"), value("name", label), *_COUNTERS),
             unique("sharedCounters", "name", at_key=False),
         ),
     )

@@ -1,5 +1,8 @@
 """PodDisruptionBudget."""
 
+from typing import ClassVar
+
+from podling.controlplane.apiserver.strategies.condition_rules import conditions
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.rules import (
     count_or_percent,
@@ -7,7 +10,6 @@ from podling.controlplane.apiserver.strategies.rules import (
     not_negative,
     selector,
 )
-from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -16,6 +18,7 @@ _COUNTS = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPo
 
 
 class PodDisruptionBudgetStrategy(DeclaredStrategy):
+    new_status: ClassVar[Object] = dict.fromkeys(_COUNTS, 0)
     has_status = True
     has_generation = True
     allow_unconditional_update = False
@@ -24,14 +27,10 @@ class PodDisruptionBudgetStrategy(DeclaredStrategy):
         selector("spec.selector"),
         maybe_one_of("spec.unhealthyPodEvictionPolicy", "AlwaysAllow", "IfHealthyBudget"),
     )
-    status_rules = (not_negative(*_COUNTS),)
+    status_rules = (not_negative(*_COUNTS), conditions("conditions"))
 
     def name_errors(self, name: str) -> list[str]:
         return names.path_segment_errors(name)
-
-    def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        super().prepare_create(obj, context)
-        obj["status"] = dict.fromkeys(_COUNTS, 0)
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec, errors = obj.get("spec") or {}, super().validate(obj)

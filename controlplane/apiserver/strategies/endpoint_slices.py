@@ -7,6 +7,8 @@ from podling.controlplane.apiserver.strategies import ip_validation, values_vali
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.filling import fill, fill_zero, items
 from podling.controlplane.apiserver.strategies.metadata_validation import IMMUTABLE
+from podling.controlplane.apiserver.strategies.rules import check, each, matches
+from podling.controlplane.apiserver.strategies.value_rules import at_most, unique, value
 from podling.controlplane.apiserver.strategies.values_validation import PROTOCOLS
 from podling.kube.kinds import Kind
 from podling.kube.objects import names
@@ -17,6 +19,19 @@ ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
 MAX_ENDPOINTS = 1000
 MAX_ADDRESSES = 100
 MAX_PORTS = 20000
+
+_HINTS = [
+    rule
+    for field, errors in (
+        ("forZones", names.label_value_errors),
+        ("forNodes", names.dns_subdomain_errors),
+    )
+    for rule in (
+        value(field, at_most(8)),
+        each(field, matches("name", errors)),
+        unique(field, "name"),
+    )
+]
 
 
 class EndpointSliceStrategy(BaseStrategy):
@@ -53,8 +68,7 @@ class EndpointSliceStrategy(BaseStrategy):
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         errors = super().validate_update(new, old)
         if new.get("addressType") != old.get("addressType"):
-            value = new.get("addressType")
-            errors.append(FieldError.invalid("addressType", value, IMMUTABLE))
+            errors.append(FieldError.invalid("addressType", new.get("addressType"), IMMUTABLE))
         return errors
 
     def _validate_endpoint(self, endpoint: Object, type_: str, path: str) -> list[FieldError]:
@@ -72,11 +86,15 @@ class EndpointSliceStrategy(BaseStrategy):
         if node := endpoint.get("nodeName"):
             texts = names.dns_subdomain_errors(node)
             errors += [FieldError.invalid(f"{path}.nodeName", node, text) for text in texts]
+        if hints := endpoint.get("hints"):
+            errors += check(_HINTS, hints, f"{path}.hints")
         return errors
 
     def _validate_address(self, address: str, type_: str, path: str) -> list[FieldError]:
         if type_ == "FQDN":
-            texts = names.dns_subdomain_errors(address)
+            texts = names.dns_subdomain_errors(address.removesuffix("."))
+            if not texts and "." not in address.removesuffix("."):
+                texts = ["should be a domain with at least two segments separated by dots"]
             return [FieldError.invalid(path, address, text) for text in texts]
         try:
             parsed = ip_address(address)
@@ -89,6 +107,9 @@ class EndpointSliceStrategy(BaseStrategy):
             return [FieldError.invalid(path, address, text)]
         if parsed.is_unspecified:
             return [FieldError.invalid(path, address, "may not be unspecified (0.0.0.0 or ::)")]
+        if parsed.is_link_local:
+            text = "may not be in the link-local range (169.254.0.0/16, fe80::/10)"
+            return [FieldError.invalid(path, address, text)]
         return []
 
 
@@ -111,6 +132,7 @@ def _validate_ports(obj: Object) -> list[FieldError]:
             errors.append(FieldError.duplicate(f"{path}.name", name))
         seen.add(name)
         errors += values_validation.one_of(port, "protocol", PROTOCOLS, path)
+        errors += matches("appProtocol", names.qualified_name_errors)(port, path)
         if (number := port.get("port")) is not None:
             errors += values_validation.port_number(number, f"{path}.port")
     return errors

@@ -3,8 +3,9 @@
 import re
 from collections.abc import Mapping
 
+from podling.controlplane.apiserver.strategies.metadata_validation import as_prefix
 from podling.controlplane.apiserver.strategies.mount_validation import without_steps_back
-from podling.controlplane.apiserver.strategies.rules import check, required
+from podling.controlplane.apiserver.strategies.rules import check, matches, required
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -19,11 +20,19 @@ RESOURCES = (
     "requests.cpu", "requests.ephemeral-storage", "requests.memory",
 )  # fmt: skip
 
+_OTHER_FIELD_LABELS = (
+    "metadata.annotations", "metadata.labels", "spec.restartPolicy", "spec.schedulerName",
+    "status.phase",
+)  # fmt: skip
 _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['([^']+)'\]")
 _SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")
 _NO_SOURCE = (
     "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` "
     "or `fileKeyRef`"
+)
+_SOURCE_NAME = (
+    required("name"),
+    matches("name", lambda name: names.dns_subdomain_errors(as_prefix(name))),
 )
 _CPU_DIVISORS = ("1m", "1")
 _BYTE_DIVISORS = ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei")
@@ -100,6 +109,9 @@ def validate_pod_field(
         return [FieldError.invalid(f"{path}.fieldPath", field, text)]
     if _SUBSCRIPT.fullmatch(field) or field in supported:
         return []
+    if field not in (*POD_FIELDS, *_OTHER_FIELD_LABELS):
+        text = f"error converting fieldPath: field label not supported: {field}"
+        return [FieldError.invalid(f"{path}.fieldPath", field, text)]
     return [FieldError.not_supported(f"{path}.fieldPath", field, supported)]
 
 
@@ -125,9 +137,10 @@ def _validate_divisor(divisor: str, resource: str, path: str) -> list[FieldError
 
 
 def _validate_key_reference(reference: Object, path: str) -> list[FieldError]:
-    errors = []
-    if not reference.get("name"):
-        errors.append(FieldError.required(f"{path}.name"))
+    name = reference.get("name") or ""
+    errors = [
+        FieldError.invalid(f"{path}.name", name, text) for text in names.dns_subdomain_errors(name)
+    ]
     key = reference.get("key") or ""
     if not key:
         errors.append(FieldError.required(f"{path}.key"))
@@ -148,6 +161,6 @@ def _validate_source_of_many(source: Object, path: str) -> list[FieldError]:
         errors.append(FieldError.invalid(path, "", text))
     elif len(given) > 1:
         errors.append(FieldError.invalid(path, "", _TWO_SOURCES))
-    elif not source[given[0]].get("name"):
-        errors.append(FieldError.required(f"{path}.{given[0]}.name"))
+    else:
+        errors += check(_SOURCE_NAME, source[given[0]], f"{path}.{given[0]}")
     return errors

@@ -141,6 +141,9 @@ class IngressStrategy(DeclaredStrategy):
         ),
     )
 
+    def default(self, obj: Object) -> None:
+        obj.setdefault("spec", {})
+
     def validate(self, obj: Object) -> list[FieldError]:
         errors = super().validate(obj)
         annotation = meta.annotations(obj).get(CLASS_ANNOTATION)

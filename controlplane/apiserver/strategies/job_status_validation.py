@@ -37,7 +37,7 @@ def _state_errors(job: Object) -> list[FieldError]:
     errors += _condition_errors(true) + _time_errors(status, true)
     if true & {COMPLETE, FAILED}:
         errors += _finished_errors(job, status)
-    if (status.get("ready") or 0) > (status.get("active") or 0):
+    if "ready" in status and status["ready"] > (status.get("active") or 0):
         text = "cannot set more ready pods than active"
         errors.append(FieldError.invalid("status.ready", status["ready"], text))
     return errors + _index_errors(job.get("spec") or {}, status)
@@ -45,7 +45,7 @@ def _state_errors(job: Object) -> list[FieldError]:
 
 def _true_conditions(job: Object) -> set[str]:
     found = (job.get("status") or {}).get("conditions") or ()
-    return {one["type"] for one in found if one.get("status") == "True"}
+    return {one.get("type", "") for one in found if one.get("status") == "True"}
 
 
 def _conditions(text: str) -> FieldError:

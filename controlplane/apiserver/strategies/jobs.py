@@ -52,6 +52,7 @@ class JobStrategy(DeclaredStrategy):
         super().prepare_create(obj, context)
         if not obj["spec"].get("manualSelector"):
             _select_own_pods(obj)
+            self.default(obj)  # A job without labels gets the new ones of its template.
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}

@@ -53,6 +53,15 @@ def validate_template_metadata(template: Object, path: str) -> list[FieldError]:
     ]
 
 
+def validate_claim_template_metadata(template: Object, path: str) -> list[FieldError]:
+    """The template of a claim at `path` has labels and annotations, and no other metadata."""
+    return validate_template_metadata(template, f"{path}.metadata") + [
+        FieldError.forbidden(f"{path}.metadata.{field}", "cannot be set")
+        for field, value in meta.metadata(template).items()
+        if value and field not in ("labels", "annotations")
+    ]
+
+
 def validate_labels(labels: Mapping[str, str], path: str) -> list[FieldError]:
     errors = []
     for key, value in labels.items():
@@ -120,6 +129,12 @@ def _validate_owners(obj: Object) -> list[FieldError]:
     return errors
 
 
+def finalizer_domain_errors(name: str) -> list[str]:
+    if "/" in name or name in _STANDARD_FINALIZERS:
+        return []
+    return ["name is neither a standard finalizer name nor is it fully qualified"]
+
+
 def _validate_finalizers(obj: Object, kind: Kind) -> list[FieldError]:
     path, finalizers = "metadata.finalizers", meta.finalizers(obj)
     errors = [
@@ -127,11 +142,11 @@ def _validate_finalizers(obj: Object, kind: Kind) -> list[FieldError]:
         for finalizer in finalizers
         for text in names.qualified_name_errors(finalizer)
     ]
-    text = "name is neither a standard finalizer name nor is it fully qualified"
     errors += [
         FieldError.invalid(f"{path}[{index}]", name, text)
         for index, name in enumerate(finalizers)
-        if "/" not in name and name not in _STANDARD_FINALIZERS and kind.group in _STRICT_GROUPS
+        if kind.group in _STRICT_GROUPS
+        for text in finalizer_domain_errors(name)
     ]
     if ORPHAN in finalizers and FOREGROUND in finalizers:
         text = f"finalizer {ORPHAN} and {FOREGROUND} cannot be both set"

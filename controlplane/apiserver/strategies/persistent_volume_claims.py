@@ -22,7 +22,7 @@ from podling.controlplane.apiserver.strategies.rules import (
     value_at,
 )
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
-from podling.controlplane.apiserver.strategies.value_rules import text, value
+from podling.controlplane.apiserver.strategies.value_rules import choice, text, value
 from podling.kube.objects import meta, names, quantity
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -31,6 +31,10 @@ STORAGE = "spec.resources.requests.storage"
 CLAIM, SNAPSHOT = ("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot")
 """API group and kind of what any server can fill a volume from."""
 
+_RESIZE_STATES = (
+    "ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
+    "NodeResizeInfeasible", "NodeResizePending",
+)  # fmt: skip
 _FROZEN = (
     "spec is immutable after creation except resources.requests and volumeAttributesClassName for "
     "bound claims"
@@ -75,6 +79,29 @@ def _validate_sources(spec: Object, path: str) -> list[FieldError]:
     return [FieldError.invalid(path, f"{path}.dataSource", detail)]
 
 
+def _amounts(amounts: Object, path: str) -> list[FieldError]:
+    return [
+        FieldError.invalid(f"{path}[{name}]", amount, "must be a valid resource quantity")
+        for name, amount in amounts.items()
+        if quantity.parse(amount).nanos < 0
+    ]
+
+
+def _resource_keys(found: Object, path: str) -> list[FieldError]:
+    """Storage, or a resource of a vendor."""
+    errors = []
+    for name in found:
+        is_native = "/" not in name or "kubernetes.io/" in name
+        errors += (choice("storage") if is_native else text(names.qualified_name_errors))(
+            name, path
+        )
+    return errors
+
+
+def _resize_states(states: Object, path: str) -> list[FieldError]:
+    return [error for state in states.values() for error in choice(*_RESIZE_STATES)(state, path)]
+
+
 class PersistentVolumeClaimStrategy(DeclaredStrategy):
     has_status = True
     new_status: ClassVar[Object] = {"phase": "Pending"}
@@ -93,6 +120,11 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
             _validate_sources,
             value("volumeAttributesClassName", text(names.dns_subdomain_errors)),
         ),
+    )
+    status_rules = (
+        value("capacity", _amounts),
+        value("allocatedResources", _resource_keys, _amounts),
+        value("allocatedResourceStatuses", _resource_keys, _resize_states),
     )
 
     def default(self, obj: Object) -> None:
@@ -136,6 +168,8 @@ def _agree_on_source(spec: Object, before: Object) -> None:
 
     What the older name has always ignored, it still does.
     """
+    if value_at(spec, "dataSourceRef.namespace") and not before.get("dataSourceRef"):
+        del spec["dataSourceRef"]  # The feature gate CrossNamespaceVolumeDataSource is disabled.
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
     was_there = before.get("dataSource") is not None or before.get("dataSourceRef") is not None
     if source is not None and reference is None:

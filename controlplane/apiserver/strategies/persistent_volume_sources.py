@@ -14,7 +14,14 @@ from podling.controlplane.apiserver.strategies.rules import (
     required,
     under,
 )
-from podling.controlplane.apiserver.strategies.value_rules import between, longest, text, value
+from podling.controlplane.apiserver.strategies.value_rules import (
+    between,
+    longest,
+    not_empty,
+    pointer,
+    text,
+    value,
+)
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -31,6 +38,13 @@ _INITIATORS = {
     "naa": re.compile("naa.[A-Za-z0-9]{32}"),
 }
 """RFC 3720, 3.2.6.3: the forms of an iSCSI name."""
+
+_HOST_PORT = re.compile(r"(\[[^\[\]]*\]|[^:\[\]]*):[^:\[\]]*")
+_BLOB_DISK = "https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd"
+_MANAGED_DISK = (
+    "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/"
+    "{disk-id}"
+)
 
 _label = text(names.dns_label_errors)
 
@@ -54,11 +68,35 @@ def _absolute(source: Object, path: str) -> list[FieldError]:
     return [FieldError.invalid(f"{path}.path", given, "must be an absolute path")]
 
 
-def _initiator(name: str, path: str) -> list[FieldError]:
-    pattern = _INITIATORS.get(name[:3])
-    if pattern is not None and pattern.fullmatch(name):
+def iscsi_rules(unknown_prefix: str) -> tuple[Rule, ...]:
+    """`unknown_prefix`: the error for a name that has none of the three forms."""
+
+    def name(found: str, path: str) -> list[FieldError]:
+        pattern = _INITIATORS.get(found[:3])
+        if pattern is not None and pattern.fullmatch(found):
+            return []
+        detail = "must be valid format" if pattern else unknown_prefix
+        return [FieldError.invalid(path.replace("initiatorName", "initiatorname"), found, detail)]
+
+    return (
+        *_needs("targetPortal", "iqn"),
+        value("iqn", name),
+        _LUN,
+        _chap_secret,
+        pointer("initiatorName", name),
+    )
+
+
+def iscsi_length_errors(volume: Object, name: str) -> list[str]:
+    """The name of a volume and its portal make the name of an interface."""
+    source = volume.get("iscsi") or {}
+    if "initiatorName" not in source or len(f"{name}:{source.get('targetPortal')}") <= 64:
         return []
-    return [FieldError.invalid(path, name, "must be valid format")]
+    detail = (
+        "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if "
+        "iscsi.initiatorName is specified."
+    )
+    return [detail]
 
 
 def _chap_secret(source: Object, path: str) -> list[FieldError]:
@@ -77,7 +115,7 @@ def _fibre_channel(source: Object, path: str) -> list[FieldError]:
     if targets and source.get("lun") is None:
         path = path.replace("targetWWNs", "lun")
         return [FieldError.required(path, "lun is required if targetWWNs is specified")]
-    return []
+    return _LUN(source, path.removesuffix(".targetWWNs")) if targets else []
 
 
 def _dataset(source: Object, path: str) -> list[FieldError]:
@@ -88,12 +126,51 @@ def _dataset(source: Object, path: str) -> list[FieldError]:
     return [FieldError.invalid(path, "resource", detail)] if len(names_) > 1 else []
 
 
+def _slash_errors(name: str) -> list[str]:
+    return ["must not contain '/'"] if "/" in name else []
+
+
+def _disk_uri(source: Object, path: str) -> list[FieldError]:
+    uri = source.get("diskURI") or ""
+    form = _MANAGED_DISK if source.get("kind") == "Managed" else _BLOB_DISK
+    if uri.startswith(form.partition("{")[0]):
+        return []
+    return [FieldError.not_supported(f"{path}.diskURI", uri, [form])]
+
+
+def _flex_options(options: Object, path: str) -> list[FieldError]:
+    detail = "kubernetes.io and k8s.io namespaces are reserved"
+    return [
+        FieldError.invalid(f"{path}[{key}]", key, detail)
+        for key in options
+        if f".{key.partition('/')[0].lower()}".endswith((".kubernetes.io", ".k8s.io"))
+    ]
+
+
+def _quobyte(source: Object, path: str) -> list[FieldError]:
+    detail = "must be a host:port pair or multiple pairs separated by commas"
+    if not (registry := source.get("registry")):
+        return [FieldError.required(f"{path}.registry", detail)]
+    if len(source.get("tenant") or "") > 64:
+        detail = "must be a UUID and may not exceed a length of 64 characters"
+        return [FieldError.required(f"{path}.tenant", detail)]
+    if all(map(_HOST_PORT.fullmatch, registry.split(","))):
+        return []
+    return [FieldError.invalid(f"{path}.registry", registry, detail)]
+
+
+def _endpoints_namespace_errors(name: str) -> list[str]:
+    empty = "if the endpointnamespace is set, it must be a valid namespace name"
+    return names.dns_label_errors(name) if name else [empty]
+
+
 def _needs(*fields: str) -> tuple[Rule, ...]:
     return tuple(required(field) for field in fields)
 
 
 _LUN = value("lun", between(0, 255, "must be between 0 and 255, inclusive"))
 _PARTITION = value("partition", between(0, 255, "must be between 1 and 255, inclusive"))
+STORAGE_OS = (*_needs("volumeName"), value("volumeName", _label), value("volumeNamespace", _label))
 _SECRET = under("secretRef", *_needs("name", "namespace"))
 
 
@@ -113,8 +190,9 @@ SOURCES: Mapping[str, tuple[Rule, ...]] = {
         *_needs("diskName", "diskURI"),
         maybe_one_of("cachingMode", "None", "ReadOnly", "ReadWrite"),
         maybe_one_of("kind", "Dedicated", "Managed", "Shared"),
+        _disk_uri,
     ),
-    "azureFile": _needs("secretName", "shareName"),
+    "azureFile": (*_needs("secretName", "shareName"), pointer("secretNamespace", not_empty())),
     "cephfs": _needs("monitors"),
     "cinder": (*_needs("volumeID"), _SECRET),
     "csi": (
@@ -128,37 +206,28 @@ SOURCES: Mapping[str, tuple[Rule, ...]] = {
             ),
         ),
     ),
-    "fc": (_fibre_channel, _LUN),
-    "flexVolume": _needs("driver"),
-    "flocker": (_dataset,),
+    "fc": (_fibre_channel,),
+    "flexVolume": (*_needs("driver"), value("options", _flex_options)),
+    "flocker": (_dataset, value("datasetName", text(_slash_errors))),
     "gcePersistentDisk": (*_needs("pdName"), _PARTITION),
-    "glusterfs": (*_needs("endpoints", "path"), value("endpointsNamespace", _label)),
+    "glusterfs": (
+        *_needs("endpoints", "path"),
+        pointer("endpointsNamespace", text(_endpoints_namespace_errors)),
+    ),
     "hostPath": (
         *_needs("path"),
         value("path", _no_steps_back),
         maybe_one_of("type", *HOST_PATH_TYPES),
     ),
-    "iscsi": (
-        *_needs("targetPortal", "iqn"),
-        value("iqn", _initiator),
-        _LUN,
-        _chap_secret,
-        under("secretRef", required("name")),
-        value("initiatorName", _initiator),
-    ),
+    "iscsi": (*iscsi_rules("must be valid format"), under("secretRef", required("name"))),
     "local": (*_needs("path"), value("path", _no_steps_back)),
     "nfs": (*_needs("server", "path"), _absolute),
     "photonPersistentDisk": _needs("pdID"),
     "portworxVolume": _needs("volumeID"),
-    "quobyte": _needs("registry", "volume"),
+    "quobyte": (_quobyte, *_needs("volume")),
     "rbd": _needs("monitors", "image"),
     "scaleIO": _needs("gateway", "system", "volumeName"),
-    "storageos": (
-        *_needs("volumeName"),
-        value("volumeName", _label),
-        value("volumeNamespace", _label),
-        _SECRET,
-    ),
+    "storageos": (*STORAGE_OS, _SECRET),
     "vsphereVolume": _needs("volumePath"),
 }  # fmt: skip
 """Field of the spec -> rules for what it holds."""
@@ -174,11 +243,14 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
 }  # fmt: skip
 
 
-def validate_source(spec: Object, path: str) -> list[FieldError]:
-    """A volume is of one type."""
-    given = [field for field in SOURCES if spec.get(field) is not None]
+def validate_source(
+    spec: Object, path: str, sources: Mapping[str, tuple[Rule, ...]] = SOURCES
+) -> list[FieldError]:
+    """A volume is of one of the types in `sources`."""
+    given = [field for field, found in spec.items() if field in sources and found is not None]
     if not given:
         return [FieldError.required(path, "must specify a volume type")]
     first, *others = given
-    errors = check(SOURCES[first], spec[first], f"{path}.{first}")
+    shown = "persistentDisk" if first == "gcePersistentDisk" else first
+    errors = check(sources[first], spec[first], f"{path}.{shown}")
     return errors + [FieldError.forbidden(f"{path}.{field}", NOT_TWO) for field in others]

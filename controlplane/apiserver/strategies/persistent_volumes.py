@@ -9,9 +9,11 @@ from podling.controlplane.apiserver.strategies.metadata_validation import IMMUTA
 from podling.controlplane.apiserver.strategies.persistent_volume_sources import (
     DEFAULTS,
     SOURCES,
+    iscsi_length_errors,
     validate_source,
 )
 from podling.controlplane.apiserver.strategies.rules import (
+    forbidden,
     immutable,
     maybe_one_of,
     required,
@@ -20,7 +22,7 @@ from podling.controlplane.apiserver.strategies.rules import (
     value_at,
 )
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
-from podling.controlplane.apiserver.strategies.value_rules import text, value
+from podling.controlplane.apiserver.strategies.value_rules import not_empty, pointer, text, value
 from podling.kube.objects import meta, names, quantity, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -100,6 +102,41 @@ def _validate_attributes(spec: Object, path: str) -> list[FieldError]:
     return [FieldError.required(f"{path}.csi", detail)]
 
 
+def _validate_portal(volume: Object, path: str) -> list[FieldError]:
+    portal = value_at(volume, "spec.iscsi.targetPortal")
+    details = iscsi_length_errors(volume.get("spec") or {}, meta.name(volume))
+    return [FieldError.invalid("spec.iscsi.targetportal", portal, detail) for detail in details]
+
+
+def _validate_inline_modes(spec: Object, path: str) -> list[FieldError]:
+    return [
+        FieldError.forbidden(f"{path}.{field}", f"{detail} {only} {_INLINE}")
+        for field, only, detail in (
+            ("persistentVolumeReclaimPolicy", "Retain", "may only be"),
+            ("volumeMode", "Filesystem", "may not specify volumeMode other than"),
+        )
+        if spec.get(field, only) != only
+    ]
+
+
+_INLINE = "in the context of inline volumes"
+INLINE_RULES = (
+    forbidden(
+        f"may not be specified {_INLINE}",
+        "claimRef",
+        "capacity",
+        "nodeAffinity",
+        "storageClassName",
+    ),
+    required("csi", f"has to be specified {_INLINE}"),
+    required("accessModes"),
+    validate_access_modes,
+    validate_source,
+    _validate_inline_modes,
+)
+"""For the spec of a volume that a VolumeAttachment holds itself."""
+
+
 class PersistentVolumeStrategy(DeclaredStrategy):
     has_status = True
     status_metadata = ("annotations", "labels", "finalizers", "ownerReferences")
@@ -121,8 +158,10 @@ class PersistentVolumeStrategy(DeclaredStrategy):
             value("storageClassName", text(names.dns_subdomain_errors)),
             maybe_one_of("volumeMode", *VOLUME_MODES),
             value("volumeAttributesClassName", text(names.dns_subdomain_errors)),
+            pointer("volumeAttributesClassName", not_empty("an empty string is disallowed")),
             _validate_attributes,
         ),
+        _validate_portal,
     )
 
     def default(self, obj: Object) -> None:

@@ -7,13 +7,15 @@ import re
 
 from podling.controlplane.apiserver.strategies.filling import items
 from podling.controlplane.apiserver.strategies.pod_defaults import CONTAINER_LISTS
+from podling.controlplane.apiserver.strategies.security_annotations import (
+    APP_ARMOR,
+    validate_profile_annotation,
+)
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import MIRROR, Object
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
-APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
-"""Followed by the name of a container."""
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,9}")
 
 
@@ -32,6 +34,7 @@ def validate_pod_annotations(pod: Object, path: str) -> list[FieldError]:
             errors.append(FieldError.invalid(f"{path}[{key}]", value, "must be a 32bit integer"))
         elif key.startswith(APP_ARMOR) and (name := key.removeprefix(APP_ARMOR)) not in containers:
             errors.append(FieldError.invalid(f"{path}[{key}]", name, "container not found"))
+        errors += validate_profile_annotation(key, value, path)
     return errors
 
 

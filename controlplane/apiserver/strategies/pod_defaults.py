@@ -5,6 +5,7 @@ gets what `default_pod_spec` sets; only a Pod of its own gets requests from limi
 links on top (`default_pod`).
 """
 
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -14,8 +15,9 @@ from podling.controlplane.apiserver.strategies.filling import (
     items,
     section,
 )
+from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
-from podling.kube.objects.pod_resources import total
+from podling.kube.objects.pod_resources import HUGE_PAGES, total
 
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 FILE_MODE = 0o644
@@ -40,6 +42,13 @@ _SOURCE_DEFAULTS: dict[str, Object] = {
 _SOURCES_WITH_MODE = ("secret", "configMap", "downwardAPI", "projected")
 
 
+def containers_with_paths(spec: Object, path: str) -> Iterator[tuple[Object, str]]:
+    """The containers of all three lists of the spec at `path`."""
+    for field in CONTAINER_LISTS:
+        for index, container in enumerate(spec.get(field) or ()):
+            yield container, f"{path}.{field}[{index}]"
+
+
 def default_pod(pod: Object) -> None:
     """Everything of a Pod."""
     spec = section(pod, "spec")
@@ -50,7 +59,6 @@ def default_pod(pod: Object) -> None:
             _requests_from_limits(container)
             if spec.get("hostNetwork"):
                 _host_ports_from_ports(container)
-    _requests_of_all(spec)
     if spec["terminationGracePeriodSeconds"] < 0:
         spec["terminationGracePeriodSeconds"] = 1
     _default_pod_ips(pod.get("status") or {})
@@ -154,26 +162,37 @@ def _requests_from_limits(container: Object) -> None:
         fill(requests, resource, amount)
 
 
-def _requests_of_all(spec: Object) -> None:
-    """A pod with pod-level resources requests what its containers do, or its limits."""
-    resources = spec.get("resources")
-    if not resources:
+def default_pod_level_resources(spec: Object) -> None:
+    """For a new or resized pod, after admission has completed the resources of its containers.
+
+    It requests what they do, or its limits; it is limited where each of them is.
+    """
+    resources = spec.get("resources") or {}
+    if not resources.get("limits") and not resources.get("requests"):
         return
+    limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
+    containers = [*items(spec, "initContainers"), *items(spec, "containers")]
     with suppress(ValueError):  # reported by validation
-        requested = {name: str(each) for name, each in total(spec, "requests").items()}
-        wanted = {
-            **(resources.get("limits") or {}),
-            **requested,
-            **(resources.get("requests") or {}),
-        }
-        requests = {name: wanted[name] for name in wanted if _is_shared(name)}
-        if requests:
-            resources["requests"] = requests
+        summed = {name: each for name, each in total(spec, "limits").items() if _is_shared(name)}
+        for name, amount in summed.items():
+            if name.startswith(HUGE_PAGES) and name not in requests:
+                fill(limits, name, str(amount))
+        for name, amount in total(spec, "requests").items():
+            if name in ("cpu", "memory"):
+                fill(requests, name, str(amount))
+        for name in filter(_is_shared, limits):
+            fill(requests, name, limits[name])
+        for name, amount in summed.items():
+            if all(name in (one["resources"].get("limits") or ()) for one in containers):
+                fill(limits, name, str(max(amount, quantity.parse(requests.get(name, 0)))))
+    for field, amounts in (("limits", limits), ("requests", requests)):
+        if amounts:
+            resources[field] = amounts
 
 
 def _is_shared(resource: str) -> bool:
     """Whether a pod as a whole can have it."""
-    return resource in ("cpu", "memory") or resource.startswith("hugepages-")
+    return resource in ("cpu", "memory") or resource.startswith(HUGE_PAGES)
 
 
 def _default_volume(volume: Object) -> None:

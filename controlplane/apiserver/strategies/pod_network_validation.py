@@ -63,7 +63,10 @@ def _dns(spec: Object, path: str) -> list[FieldError]:
         )
         errors.append(FieldError.invalid(f"{where}.searches", searches, text))
     for index, search in enumerate(searches):
-        if search != "." and not _SEARCH.fullmatch(search.removesuffix(".")):
+        if len(search.removesuffix(".")) > names.DNS_SUBDOMAIN_MAX:
+            text = f"must be no more than {names.DNS_SUBDOMAIN_MAX} characters"
+            errors.append(FieldError.invalid(f"{where}.searches[{index}]", search, text))
+        elif search != "." and not _SEARCH.fullmatch(search.removesuffix(".")):
             text = (
                 "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric "
                 "characters, '-' or '.', and must start and end with an alphanumeric character"

@@ -1,5 +1,6 @@
 """Validation of pod fields that its operating system does not support."""
 
+from podling.controlplane.apiserver.strategies.pod_defaults import containers_with_paths
 from podling.controlplane.apiserver.strategies.rules import one_of, value_at
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -48,11 +49,7 @@ def _forbidden(
     spec: Object, path: str, fields: tuple[str, ...], container_fields: tuple[str, ...], text: str
 ) -> list[FieldError]:
     places = [(spec, path, fields)]
-    for kind in ("initContainers", "containers", "ephemeralContainers"):
-        places += [
-            (container, f"{path}.{kind}[{index}]", container_fields)
-            for index, container in enumerate(spec.get(kind) or ())
-        ]
+    places += [(one, where, container_fields) for one, where in containers_with_paths(spec, path)]
     return [
         FieldError.forbidden(f"{where}.{field}", text)
         for holder, where, names in places

@@ -3,8 +3,19 @@
 Source: kube-apiserver's `ValidatePodStatusUpdate`, texts included.
 """
 
-from podling.controlplane.apiserver.strategies import ip_validation
-from podling.controlplane.apiserver.strategies.rules import Rule, check, value_at
+from podling.controlplane.apiserver.strategies import ip_validation, rules
+from podling.controlplane.apiserver.strategies.pod_defaults import containers_with_paths
+from podling.controlplane.apiserver.strategies.rules import (
+    Rule,
+    check,
+    forbidden,
+    matches,
+    one_of,
+    required,
+    under,
+    value_at,
+)
+from podling.controlplane.apiserver.strategies.value_rules import between, unique, value, values
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -20,6 +31,7 @@ _STATUSES = {
 def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = check(_RULES, status, "status") + _claim_errors(status, old.get("spec") or {})
+    errors += _validate_entries(status, old.get("spec") or {})
     nominated = status.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         path = "status.nominatedNodeName"
@@ -70,6 +82,59 @@ def _claim_errors(status: Object, spec: Object) -> list[FieldError]:
 
 
 _RULES = (_generation, _addresses("podIP"), _addresses("hostIP"))
+
+
+_ID = between(0, 2**31 - 1, "must be between 0 and 2147483647, inclusive")
+_USER = under("user.linux", value("uid", _ID), value("gid", _ID), values("supplementalGroups", _ID))
+_HEALTH = rules.each(
+    "allocatedResourcesStatus",
+    rules.each("resources", one_of("health", "Healthy", "Unhealthy", "Unknown")),
+    unique("resources", "resourceID"),
+)
+_NO_HEALTH = forbidden("must not be specified in container status", "allocatedResourcesStatus")
+_CLAIM_NAME = matches("resourceClaimName", names.dns_subdomain_errors)
+_SYSTEM_CONDITIONS = frozenset(
+    {"ContainersReady", "Initialized", "PodReadyToStartContainers", "PodScheduled", "Ready"}
+)
+
+
+def _validate_entries(status: Object, spec: Object) -> list[FieldError]:
+    """Statuses are written often, so the rules are tried only where their fields are."""
+    errors = []
+    for index, condition in enumerate(status.get("conditions") or ()):
+        kind = condition.get("type", "")
+        if kind not in _SYSTEM_CONDITIONS or condition.get("observedGeneration", 0) < 0:
+            path, texts = f"status.conditions[{index}]", names.qualified_name_errors(kind)
+            errors += [FieldError.invalid(f"{path}.type", kind, text) for text in texts]
+            errors += _generation(condition, path)
+    for field, containers in _STATUSES.items():
+        for index, one in enumerate(status.get(field) or ()):
+            if "user" in one or "allocatedResourcesStatus" in one:
+                health = _HEALTH if containers else _NO_HEALTH
+                errors += check((_USER, health), one, f"status.{field}[{index}]")
+    for index, claim in enumerate(status.get("resourceClaimStatuses") or ()):
+        errors += _CLAIM_NAME(claim, f"status.resourceClaimStatuses[{index}]")
+    if (claim := status.get("extendedResourceClaimStatus")) is not None:
+        errors += _extended_claim_errors(claim, spec)
+    return errors
+
+
+def _extended_claim_errors(claim: Object, spec: Object) -> list[FieldError]:
+    known = {one.get("name") for one, _ in containers_with_paths(spec, "spec")}
+    unknown = "must match the name of an entry in spec.initContainers.name or spec.containers.name"
+    mapping = (
+        matches("containerName", lambda name: [] if name in known else [unknown]),
+        required("requestName"),
+        matches("requestName", names.dns_label_errors),
+    )
+    checks = (
+        required("requestMappings", "at least one request mapping is required"),
+        rules.each("requestMappings", *mapping),
+        unique("requestMappings"),
+        required("resourceClaimName"),
+        _CLAIM_NAME,
+    )
+    return check(checks, claim, "status.extendedResourceClaimStatus")
 
 
 def _transition_errors(status: Object, before: Object, spec: Object) -> list[FieldError]:

@@ -6,6 +6,7 @@ Everything else of the pod stays what it was. Source: kube-apiserver's
 
 import copy
 
+from podling.controlplane.apiserver.strategies.pod_defaults import default_pod_level_resources
 from podling.controlplane.apiserver.strategies.pod_validation import validate_pod_spec
 from podling.controlplane.apiserver.strategies.rules import same
 from podling.controlplane.apiserver.strategies.strategy import Part
@@ -35,6 +36,7 @@ def prepare_resize(new: Object, old: Object) -> None:
             for part in ("resources", "resizePolicy"):
                 _take(container, wanted, part)
     _take(spec, given, "resources")
+    default_pod_level_resources(spec)
     _become(new, old, spec)
 
 

@@ -21,11 +21,13 @@ from podling.controlplane.apiserver.strategies.pod_os_validation import validate
 from podling.controlplane.apiserver.strategies.resource_validation import (
     container_resource,
     validate_amounts,
-    validate_resources,
+    validate_pod_level_resources,
 )
 from podling.controlplane.apiserver.strategies.rules import check, maybe_one_of
+from podling.controlplane.apiserver.strategies.security_annotations import validate_profiles_match
 from podling.controlplane.apiserver.strategies.security_validation import validate_pod_security
 from podling.controlplane.apiserver.strategies.volume_validation import validate_volumes
+from podling.controlplane.apiserver.strategies.windows_validation import validate_windows_options
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -37,18 +39,17 @@ TOLERATION_OPERATORS = ("Equal", "Exists")
 
 MAX_DEADLINE = 2**31 - 1
 _CLAIM_SOURCES = ("resourceClaimName", "resourceClaimTemplateName")
-_SUBDOMAINS = (
-    "serviceAccountName", "nodeName", "priorityClassName", "schedulerName", "runtimeClassName",
-)  # fmt: skip
+_SUBDOMAINS = ("serviceAccountName", "nodeName", "priorityClassName", "runtimeClassName")
 _DEADLINE_TEXT = f"must be between 1 and {MAX_DEADLINE}, inclusive"
 
 
 def validate_pod_template(template: Object, path: str) -> list[FieldError]:
     """A PodTemplateSpec."""
     spec = template.get("spec") or {}
-    errors = validate_template_metadata(template, f"{path}.metadata")
+    errors = validate_template_metadata(template, path)
     errors += validate_pod_annotations(template, f"{path}.annotations")
     errors += validate_pod_spec(spec, f"{path}.spec", is_pod=False)
+    errors += validate_profiles_match(template, f"{path}.spec")
     if spec.get("ephemeralContainers"):
         text = "ephemeral containers not allowed in pod template"
         errors.append(FieldError.forbidden(f"{path}.spec.ephemeralContainers", text))
@@ -114,8 +115,8 @@ def _validate_resources(spec: Object, path: str) -> list[FieldError]:
     if resources.get("claims") is not None:
         text = "claims may not be set for Resources at pod-level"
         errors.append(FieldError.forbidden(f"{path}.resources.claims", text))
-    amounts = {field: resources.get(field) for field in ("limits", "requests")}
-    errors += validate_resources(amounts, f"{path}.resources")
+    if resources:
+        errors += validate_pod_level_resources(spec, f"{path}.resources")
     errors += validate_amounts(spec.get("overhead") or {}, f"{path}.overhead", container_resource)
     return errors
 
@@ -143,6 +144,7 @@ def _gates(spec: Object, path: str) -> list[FieldError]:
 
 _RULES = (
     _gates,
+    validate_windows_options,
     maybe_one_of("preemptionPolicy", "Never", "PreemptLowerPriority"),
 )
 

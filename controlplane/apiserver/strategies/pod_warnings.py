@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from podling.controlplane.apiserver.strategies.pod_defaults import CONTAINER_LISTS
 from podling.controlplane.apiserver.strategies.port_warnings import port_warnings
 from podling.controlplane.apiserver.strategies.resource_validation import parsed
+from podling.controlplane.apiserver.strategies.security_annotations import profile_warnings
 from podling.controlplane.apiserver.strategies.volume_warnings import overlapping_paths
 from podling.kube.objects import meta, names
 from podling.kube.objects.meta import Object
@@ -72,6 +73,7 @@ def pod_template_warnings(template: Object, path: str) -> list[str]:
                 f"{prefix}metadata.annotations[{name}]: non-functional in {version}+; "
                 f'use the "{field}" field instead'
             )
+    found += profile_warnings(template, f"{prefix}metadata.annotations")
     return [*found, *_spec_warnings(spec, f"{prefix}spec")]
 
 

@@ -8,7 +8,10 @@ from podling.controlplane.apiserver.strategies.pod_annotation_validation import 
     validate_pod_annotation_update,
     validate_pod_annotations,
 )
-from podling.controlplane.apiserver.strategies.pod_defaults import default_pod
+from podling.controlplane.apiserver.strategies.pod_defaults import (
+    default_pod,
+    default_pod_level_resources,
+)
 from podling.controlplane.apiserver.strategies.pod_status_validation import validate_pod_status
 from podling.controlplane.apiserver.strategies.pod_subresources import POD_PARTS
 from podling.controlplane.apiserver.strategies.pod_update_validation import (
@@ -16,7 +19,14 @@ from podling.controlplane.apiserver.strategies.pod_update_validation import (
 )
 from podling.controlplane.apiserver.strategies.pod_validation import validate_pod_spec
 from podling.controlplane.apiserver.strategies.pod_warnings import pod_warnings
+from podling.controlplane.apiserver.strategies.security_annotations import (
+    copy_app_armor_to_fields,
+    validate_profiles_match,
+)
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.controlplane.apiserver.strategies.volume_validation import (
+    validate_ephemeral_claim_names,
+)
 from podling.kube.objects import conditions
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -47,6 +57,8 @@ class PodStrategy(BaseStrategy):
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
+        copy_app_armor_to_fields(obj)
+        default_pod_level_resources(obj["spec"])
         obj["status"] = {"phase": "Pending", "qosClass": qos_class(obj["spec"])}
         if obj["spec"].get("schedulingGates"):
             text = "Scheduling is blocked due to non-empty scheduling gates"
@@ -60,6 +72,8 @@ class PodStrategy(BaseStrategy):
             *super().validate(obj),
             *validate_pod_spec(spec, "spec", is_pod=True),
             *validate_pod_annotations(obj, "metadata.annotations"),
+            *validate_profiles_match(obj, "spec"),
+            *validate_ephemeral_claim_names(obj),
             *_bare(spec, "spec"),
         ]
 

@@ -1,5 +1,7 @@
 """Validation of probes and lifecycle hooks."""
 
+import re
+
 from podling.controlplane.apiserver.strategies import values_validation
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -7,6 +9,22 @@ from podling.kube.objects.meta import Object
 _NUMBERS = (
     "initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold",
     "failureThreshold",
+)  # fmt: skip
+_HEADER = re.compile("[-A-Za-z0-9]+")
+_HEADER_TEXT = (
+    "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', "
+    f"regex used for validation is '{_HEADER.pattern}')"
+)
+_LINUX_SIGNALS = sorted(
+    f"SIG{name}"
+    for name in (
+        "ABRT", "ALRM", "BUS", "CHLD", "CLD", "CONT", "FPE", "HUP", "ILL", "INT", "IO", "IOT",
+        "KILL", "PIPE", "POLL", "PROF", "PWR", "QUIT", "RTMAX", "RTMIN", "SEGV", "STKFLT", "STOP",
+        "SYS", "TERM", "TRAP", "TSTP", "TTIN", "TTOU", "URG", "USR1", "USR2", "VTALRM", "WINCH",
+        "XCPU", "XFSZ",
+        *(f"RTMIN+{offset}" for offset in range(1, 16)),
+        *(f"RTMAX-{offset}" for offset in range(1, 15)),
+    )
 )  # fmt: skip
 _PROBE_HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc")
 _HOOK_HANDLERS = ("exec", "httpGet", "tcpSocket", "sleep")
@@ -46,6 +64,9 @@ def validate_lifecycle(lifecycle: Object, path: str, spec: Object) -> list[Field
     if lifecycle.get("stopSignal") and not (spec.get("os") or {}).get("name"):
         text = "may not be set for containers with empty `spec.os.name`"
         errors.append(FieldError.forbidden(f"{path}.stopSignal", text))
+    elif lifecycle.get("stopSignal"):
+        signals = ("SIGKILL", "SIGTERM") if spec["os"]["name"] == "windows" else _LINUX_SIGNALS
+        errors += values_validation.one_of(lifecycle, "stopSignal", signals, path)
     return errors
 
 
@@ -75,7 +96,7 @@ def _validate_http_get(handler: Object, path: str) -> list[FieldError]:
         errors.append(FieldError.required(f"{path}.path"))
     errors += values_validation.port_number_or_name(handler.get("port"), f"{path}.port")
     errors += values_validation.one_of(handler, "scheme", ("HTTP", "HTTPS"), path)
-    for index, header in enumerate(handler.get("httpHeaders") or ()):
-        if not header.get("name"):
-            errors.append(FieldError.required(f"{path}.httpHeaders[{index}].name"))
+    for header in handler.get("httpHeaders") or ():
+        if not _HEADER.fullmatch(name := header.get("name") or ""):
+            errors.append(FieldError.invalid(f"{path}.httpHeaders", name, _HEADER_TEXT))
     return errors

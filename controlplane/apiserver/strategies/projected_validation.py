@@ -15,6 +15,7 @@ from podling.controlplane.apiserver.strategies.volume_files import (
     mode,
     pod_files,
 )
+from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -80,6 +81,9 @@ def _trust_bundle(bundle: Object, path: str) -> list[FieldError]:
     elif name is not None:
         if not name:
             errors.append(FieldError.required(f"{path}.name", "must be a valid object name"))
+        for error in names.dns_subdomain_errors(name.rpartition(":")[2]) if name else ():
+            text = f"not a valid clustertrustbundlename: {error}"
+            errors.append(FieldError.invalid(f"{path}.name", name, text))
         if selector is not None:
             text = "labelSelector must be unset if name is specified"
             errors.append(FieldError.invalid(f"{path}.labelSelector", selector, text))

@@ -1,10 +1,11 @@
 """ReplicationController: a ReplicaSet of the first days, whose selector is a map of labels."""
 
+from typing import ClassVar
+
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
 from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.pod_defaults import default_pod_template
 from podling.controlplane.apiserver.strategies.rules import not_negative, required
-from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.workloads import (
     ReplicaSetStrategy,
     template_warnings,
@@ -17,6 +18,7 @@ from podling.kube.objects.meta import Object
 
 
 class ReplicationControllerStrategy(DeclaredStrategy):
+    new_status: ClassVar[Object] = {"replicas": 0}
     has_status = True
     has_generation = True
     orphans = True
@@ -34,10 +36,6 @@ class ReplicationControllerStrategy(DeclaredStrategy):
             spec["selector"] = spec.get("selector") or dict(labels)
             metadata = section(obj, "metadata")
             metadata["labels"] = metadata.get("labels") or dict(labels)
-
-    def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        super().prepare_create(obj, context)
-        obj["status"] = {"replicas": 0}
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec, errors = obj.get("spec") or {}, super().validate(obj)

@@ -8,7 +8,8 @@ from typing import Any
 
 from podling.controlplane.apiserver.strategies import values_validation
 from podling.controlplane.apiserver.strategies.metadata_validation import NOT_NEGATIVE
-from podling.kube.objects import names, quantity
+from podling.controlplane.apiserver.strategies.rules import value_at
+from podling.kube.objects import names, pod_resources, quantity
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.quantity import NANO, ZERO, Quantity
@@ -50,6 +51,30 @@ def validate_resources(
     if any(map(_is_huge_page, named)) and not named & {"cpu", "memory"}:
         errors.append(FieldError.forbidden(path, "HugePages require cpu or memory"))
     return errors + _validate_claims(resources.get("claims") or (), f"{path}.claims", claims)
+
+
+def validate_pod_level_resources(spec: Object, path: str) -> list[FieldError]:
+    """`spec.resources`, at `path`, covers what the containers have."""
+    own = {field: spec["resources"].get(field) or {} for field in ("limits", "requests")}
+    errors = validate_resources(own, path)
+    for field, amounts in own.items():
+        summed = pod_resources.total(spec, field)
+        for name, amount in amounts.items():
+            where, needed = f"{path}.{field}[{name}]", summed.get(name)
+            if name not in ("cpu", "memory") and not _is_huge_page(name):
+                errors.append(FieldError.not_supported(where, name, ("cpu", _HUGE_PAGES, "memory")))
+            elif (
+                needed and needed > parsed(amount) and (field == "requests" or _is_huge_page(name))
+            ):
+                text = f"must be greater than or equal to aggregate container {field} of {needed}"
+                errors.append(FieldError.invalid(where, amount, text))
+    for index, container in enumerate(spec.get("containers") or ()):
+        for name, amount in (value_at(container, "resources.limits") or {}).items():
+            if parsed(amount) > parsed(limit := own["limits"].get(name, amount)):
+                where = f"{path}.containers[{index}][{name}].limits"
+                text = f"must be less than or equal to pod limits of {limit}"
+                errors.append(FieldError.invalid(where, amount, text))
+    return errors
 
 
 def validate_amounts(amounts: Object, path: str, name_rule: NameRule) -> list[FieldError]:

@@ -71,6 +71,13 @@ def required(field: str, detail: str = "") -> Rule:
     return rule
 
 
+def forbidden(detail: str, *fields: str) -> Rule:
+    """Values that are absent or empty."""
+    return lambda obj, path: [
+        FieldError.forbidden(join(path, field), detail) for field in fields if value_at(obj, field)
+    ]
+
+
 def one_of(field: str, *choices: str) -> Rule:
     """A text that is there and is one of these."""
 

@@ -4,7 +4,7 @@ import contextlib
 from ipaddress import ip_address, ip_network
 
 from podling.controlplane.apiserver.strategies import ip_validation, values_validation
-from podling.controlplane.apiserver.strategies.metadata_validation import validate_labels
+from podling.controlplane.apiserver.strategies.metadata_validation import IMMUTABLE, validate_labels
 from podling.controlplane.apiserver.strategies.rules import (
     check,
     each,
@@ -75,6 +75,9 @@ def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
     name = new.get("loadBalancerClass")
     if new.get("type") == old.get("type") == LOAD_BALANCER and name != old.get("loadBalancerClass"):
         return [FieldError.invalid("spec.loadBalancerClass", name, "may not change once set")]
+    port = old.get(HEALTH_CHECK_PORT)
+    if port and needs_health_check(new) and new.get(HEALTH_CHECK_PORT) != port:
+        return [FieldError.forbidden(f"spec.{HEALTH_CHECK_PORT}", IMMUTABLE)]
     if EXTERNAL_NAME in (new.get("type"), old.get("type")):
         return []
     before, after = old.get("clusterIPs") or [], new.get("clusterIPs") or []
@@ -205,6 +208,7 @@ def _validate_ports(spec: Object) -> list[FieldError]:
     ports = spec.get("ports") or ()
     seen_names: set[str] = set()
     seen_ports: set[tuple[str, int]] = set()
+    seen_node_ports: set[tuple[str, int]] = set()
     for index, port in enumerate(ports):
         path = f"spec.ports[{index}]"
         errors += _validate_port(port, path, named=len(ports) > 1)
@@ -216,6 +220,10 @@ def _validate_ports(spec: Object) -> list[FieldError]:
         if key in seen_ports:
             errors.append(FieldError.duplicate(path, {"protocol": key[0], "port": number}))
         seen_ports.add(key)
+        if node_port := port.get("nodePort"):
+            if (key[0], node_port) in seen_node_ports:
+                errors.append(FieldError.duplicate(f"{path}.nodePort", node_port))
+            seen_node_ports.add((key[0], node_port))
         if port.get("nodePort") and spec.get("type") not in (NODE_PORT, LOAD_BALANCER):
             text = f"may not be used when `type` is '{spec.get('type')}'"
             errors.append(FieldError.forbidden(f"{path}.nodePort", text))

@@ -1,6 +1,7 @@
 """Service. Cluster addresses and node ports themselves are allocated by the registry."""
 
 from collections.abc import Iterator
+from typing import ClassVar
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.filling import fill, fill_zero, items, section
@@ -35,6 +36,7 @@ _FAMILY_FIELDS = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy")
 class ServiceStrategy(BaseStrategy):
     allow_create_on_update = True
     has_status = True
+    new_status: ClassVar[Object] = {"loadBalancer": {}}
 
     def name_errors(self, name: str) -> list[str]:
         return names.dns_label_errors(name)
@@ -110,7 +112,7 @@ def _default_affinity(spec: Object) -> None:
         spec.pop("sessionAffinityConfig", None)
     elif spec["sessionAffinity"] == "ClientIP":
         client = section(section(spec, "sessionAffinityConfig"), "clientIP")
-        fill_zero(client, "timeoutSeconds", AFFINITY_SECONDS)
+        fill(client, "timeoutSeconds", AFFINITY_SECONDS)
 
 
 def _choose_families(spec: Object) -> None:

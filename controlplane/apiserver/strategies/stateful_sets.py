@@ -1,8 +1,14 @@
 """StatefulSet."""
 
+from typing import ClassVar
+
 from podling.controlplane.apiserver.strategies import rules
 from podling.controlplane.apiserver.strategies.declared import Defaults
+from podling.controlplane.apiserver.strategies.persistent_volume_claims import (
+    PersistentVolumeClaimStrategy,
+)
 from podling.controlplane.apiserver.strategies.rules import (
+    each,
     matches,
     maybe_one_of,
     not_above,
@@ -26,6 +32,7 @@ _COUNTS = (
 
 class StatefulSetStrategy(WorkloadStrategy):
     selector_of = "statefulset"
+    new_status: ClassVar[Object] = {"replicas": 0, "availableReplicas": 0}
     defaults = Defaults(
         {
             "spec.replicas": 1,
@@ -47,6 +54,7 @@ class StatefulSetStrategy(WorkloadStrategy):
             "spec.revisionHistoryLimit",
         ),
         matches("spec.serviceName", names.dns_label_errors),
+        each("spec.volumeClaimTemplates", *PersistentVolumeClaimStrategy.rules),
     )  # fmt: skip
     status_rules = (
         not_negative(*_COUNTS, "observedGeneration", "collisionCount"),
@@ -64,7 +72,11 @@ class StatefulSetStrategy(WorkloadStrategy):
         if not strategy.get("type"):
             strategy = {"rollingUpdate": {}, **strategy, "type": ROLLING_UPDATE}
         if strategy["type"] == ROLLING_UPDATE and strategy.get("rollingUpdate") is not None:
-            strategy["rollingUpdate"] = {"partition": 0, **strategy["rollingUpdate"]}
+            strategy["rollingUpdate"] = {
+                "partition": 0,
+                "maxUnavailable": 1,
+                **strategy["rollingUpdate"],
+            }
         obj["spec"]["updateStrategy"] = strategy
         for claim in obj["spec"].get("volumeClaimTemplates") or ():
             _default_claim(claim)
@@ -96,8 +108,7 @@ class StatefulSetStrategy(WorkloadStrategy):
 
 def _default_claim(claim: Object) -> None:
     """As a PersistentVolumeClaim of its own, which each of these becomes."""
-    claim.setdefault("apiVersion", "v1")
-    claim.setdefault("kind", "PersistentVolumeClaim")
+    claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
     claim.setdefault("spec", {}).setdefault("volumeMode", "Filesystem")
     claim.setdefault("status", {}).setdefault("phase", "Pending")
 

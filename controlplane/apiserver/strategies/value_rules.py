@@ -8,6 +8,8 @@ unique("webhooks", "name")
 from collections.abc import Callable, Collection
 from typing import Any
 
+import orjson
+
 from podling.controlplane.apiserver.strategies.rules import Rule, join, value_at
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -22,6 +24,18 @@ def value(field: str, *checks: Check) -> Rule:
     def rule(obj: Object, path: str) -> list[FieldError]:
         found = value_at(obj, field)
         if found is None or found == "":
+            return []
+        return [error for check in checks for error in check(found, join(path, field))]
+
+    return rule
+
+
+def pointer(field: str, *checks: Check) -> Rule:
+    """A value, if it is there: in a field that is a pointer in Go, an empty text is one, too."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        found = value_at(obj, field)
+        if found is None:
             return []
         return [error for check in checks for error in check(found, join(path, field))]
 
@@ -50,15 +64,16 @@ def unique(field: str, key: str = "", *, at_key: bool = True) -> Rule:
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         errors: list[FieldError] = []
-        seen: list[Any] = []
+        seen: set[bytes] = set()
         for index, item in enumerate(value_at(obj, field) or ()):
             found = value_at(item, key) if key else item
             where = f"{join(path, field)}[{index}]"
-            if found in seen:
+            encoded = orjson.dumps(found, option=orjson.OPT_SORT_KEYS)
+            if encoded in seen:
                 errors.append(
                     FieldError.duplicate(join(where, key) if key and at_key else where, found)
                 )
-            seen.append(found)
+            seen.add(encoded)
         return errors
 
     return rule
@@ -69,6 +84,11 @@ def text(name_errors: Callable[[str], list[str]]) -> Check:
     return lambda found, path: [
         FieldError.invalid(path, found, error) for error in name_errors(found)
     ]
+
+
+def not_empty(detail: str = "") -> Check:
+    """For a `pointer`, which may be absent."""
+    return lambda found, path: [] if found else [FieldError.required(path, detail)]
 
 
 def choice(*choices: str) -> Check:

@@ -3,7 +3,6 @@
 from podling.controlplane.apiserver.strategies import environment_validation
 from podling.controlplane.apiserver.strategies.mount_validation import relative_path
 from podling.controlplane.apiserver.strategies.rules import Rule, check, required
-from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -30,11 +29,8 @@ def key_files(source: Object, path: str) -> list[FieldError]:
     """Keys of a ConfigMap or Secret that become files."""
     errors = []
     for index, item in enumerate(source.get("items") or ()):
-        where, key, target = f"{path}.items[{index}]", item.get("key") or "", item.get("path")
-        texts = names.config_key_errors(key) if key else []
-        errors += check([required("key")], item, where)
-        errors += [FieldError.invalid(f"{where}.key", key, text) for text in texts]
-        errors += check([required("path"), mode("mode")], item, where)
+        where, target = f"{path}.items[{index}]", item.get("path")
+        errors += check([required("key"), required("path"), mode("mode")], item, where)
         errors += local_path(target or "", f"{where}.path")
     return errors
 

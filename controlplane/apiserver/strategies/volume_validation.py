@@ -1,6 +1,9 @@
 """Validation of a pod's volumes."""
 
 from podling.controlplane.apiserver.strategies import persistent_volume_sources, values_validation
+from podling.controlplane.apiserver.strategies.metadata_validation import (
+    validate_claim_template_metadata,
+)
 from podling.controlplane.apiserver.strategies.mount_validation import (
     relative_path,
 )
@@ -11,14 +14,15 @@ from podling.controlplane.apiserver.strategies.projected_validation import proje
 from podling.controlplane.apiserver.strategies.resource_validation import validate_quantity
 from podling.controlplane.apiserver.strategies.rules import (
     Rule,
-    check,
     matches,
     maybe_one_of,
     required,
     under,
+    value_at,
 )
+from podling.controlplane.apiserver.strategies.value_rules import value
 from podling.controlplane.apiserver.strategies.volume_files import key_files, mode, pod_files
-from podling.kube.objects import names
+from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -33,28 +37,48 @@ def validate_volumes(spec: Object, path: str) -> list[FieldError]:
         if name in seen:
             errors.append(FieldError.duplicate(f"{where}.name", name))
         seen.add(name)
-        errors += _validate_source(volume, where)
+        errors += persistent_volume_sources.validate_source(volume, where, _SOURCES)
+        for detail in persistent_volume_sources.iscsi_length_errors(volume, name):
+            errors.append(FieldError.invalid(f"{where}.name", name, detail))
     return errors
 
 
-def _validate_source(volume: Object, path: str) -> list[FieldError]:
-    given = [field for field, value in volume.items() if field != "name" and value is not None]
-    if not given:
-        return [FieldError.required(path, "must specify a volume type")]
-    text = "may not specify more than 1 volume type"
-    errors = [FieldError.forbidden(f"{path}.{field}", text) for field in given[1:]]
-    return errors + check(_SOURCES.get(given[0], ()), volume[given[0]], f"{path}.{given[0]}")
+def validate_ephemeral_claim_names(pod: Object) -> list[FieldError]:
+    """The claim of an ephemeral volume is named after the pod, and belongs to that volume alone."""
+    volumes, errors = value_at(pod, "spec.volumes") or (), []
+    claims = {f"{meta.name(pod)}-{one.get('name')}" for one in volumes if "ephemeral" in one}
+    for index, volume in enumerate(volumes if claims else ()):
+        path, name = f"spec.volumes[{index}]", volume.get("name")
+        if "ephemeral" in volume:
+            claim = f"{meta.name(pod)}-{name}"
+            errors += [
+                FieldError.invalid(f"{path}.name", name, f'PVC name "{claim}": {detail}')
+                for detail in names.dns_subdomain_errors(claim)
+            ]
+        elif (claim := value_at(volume, _CLAIM_NAME)) in claims:
+            detail = "must not reference a PVC that gets created for an ephemeral volume"
+            errors.append(FieldError.invalid(f"{path}.{_CLAIM_NAME}", claim, detail))
+    return errors
 
 
 def _size_limit(source: Object, path: str) -> list[FieldError]:
-    limit = source.get("sizeLimit")
-    return [] if limit is None else validate_quantity(limit, f"{path}.sizeLimit")
+    if not validate_quantity(source.get("sizeLimit", "0"), path):
+        return []
+    detail = "SizeLimit field must be a valid resource quantity"
+    return [FieldError.forbidden(f"{path}.sizeLimit", detail)]
+
+
+def _csi_secret_name(source: Object, path: str) -> list[FieldError]:
+    """Upstream reports it at the source."""
+    secret = source.get("nodePublishSecretRef") or {}
+    return matches("name", names.dns_subdomain_errors)(secret, path)
 
 
 def _directory(source: Object, path: str) -> list[FieldError]:
     return relative_path(source.get("directory") or "", f"{path}.directory")
 
 
+_CLAIM_NAME = "persistentVolumeClaim.claimName"
 _SECRET_NAME = under("secretRef", required("name"))
 
 #: What each source of a volume must say: the same as in a PersistentVolume, unless it is listed.
@@ -68,11 +92,16 @@ _SOURCES: dict[str, tuple[Rule, ...]] = {
     "persistentVolumeClaim": (required("claimName"),),
     "ephemeral": (
         required("volumeClaimTemplate"),
-        under("volumeClaimTemplate", *PersistentVolumeClaimStrategy.rules),
+        under(
+            "volumeClaimTemplate",
+            validate_claim_template_metadata,
+            *PersistentVolumeClaimStrategy.rules,
+        ),
     ),
     "csi": (
         required("driver"),
-        matches("driver", names.dns_subdomain_errors),
+        value("driver", persistent_volume_sources.driver_name),
+        _csi_secret_name,
         under("nodePublishSecretRef", required("name")),
     ),
     "image": (
@@ -81,5 +110,8 @@ _SOURCES: dict[str, tuple[Rule, ...]] = {
     ),
     "gitRepo": (required("repository"), _directory),
     "cinder": (required("volumeID"), _SECRET_NAME),
-    "storageos": (required("volumeName"), _SECRET_NAME),
+    "storageos": (*persistent_volume_sources.STORAGE_OS, _SECRET_NAME),
+    "iscsi": persistent_volume_sources.iscsi_rules(
+        "must be valid format starting with iqn, eui, or naa"
+    ),
 }

@@ -13,7 +13,6 @@ from podling.controlplane.apiserver.strategies.pod_warnings import (
     pod_template_warnings,
 )
 from podling.controlplane.apiserver.strategies.rules import not_above, not_negative, value_at
-from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -65,6 +64,7 @@ def template_warnings(obj: Object) -> list[str]:
 
 
 class ReplicaSetStrategy(WorkloadStrategy):
+    new_status: ClassVar[Object] = {"replicas": 0}
     defaults = Defaults({"spec.replicas": 1})
     rules = (not_negative("spec.replicas", "spec.minReadySeconds"),)
     status_rules = (
@@ -75,10 +75,6 @@ class ReplicaSetStrategy(WorkloadStrategy):
         not_above("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"),
         not_above("readyReplicas", "availableReplicas", called="readyReplicas"),
     )  # fmt: skip
-
-    def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        super().prepare_create(obj, context)
-        obj["status"] = {"replicas": 0}
 
 
 class DeploymentStrategy(WorkloadStrategy):

@@ -72,8 +72,6 @@ def requests_of(claim: Object, class_of: Callable[[str], Object | None]) -> list
         device_class = class_of(class_name)
         if device_class is None:
             raise ClaimError(f"request {name}: device class {class_name} does not exist")
-        if spec.get("derivedAttributes"):
-            raise ClaimError(f"request {name}: derivedAttributes are not supported")
         return Request(claim, name, spec, {"spec": {}, **device_class})
 
     return [

@@ -3,6 +3,7 @@
 from base64 import b64encode
 from typing import Any
 
+from podling.kube.feature_gates import DISABLED_FIELDS
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver import certificates
 from tests.kube.every_field import Alternatives
@@ -56,6 +57,7 @@ LEFT_OUT = frozenset(
         "ObjectMeta.selfLink", "ObjectMeta.uid",
         # Excluded by another field
         "ClusterTrustBundleProjection.name", "DeviceConstraint.distinctAttribute",
+        "Device.allNodes", "Device.nodeName", "Device.nodeSelector",
         "ParamRef.selector", "PersistentVolumeClaimSpec.dataSource",
         "PodDisruptionBudgetSpec.minAvailable", "PodSecurityContext.windowsOptions",
         "PodSpec.hostUsers", "PodSpec.hostnameOverride", "PodSpec.shareProcessNamespace",
@@ -63,9 +65,14 @@ LEFT_OUT = frozenset(
         "ResourceSliceSpec.perDeviceNodeSelection", "RollingUpdateDaemonSet.maxSurge",
         "SecurityContext.windowsOptions", "VolumeMount.subPathExpr",
         # Of few kinds only, or never given at the creation
-        "DeviceAttribute.bools", "DeviceAttribute.ints", "DeviceAttribute.strings",
-        "DeviceAttribute.versions", "LifecycleHandler.tcpSocket", "PodSpec.activeDeadlineSeconds",
-        "PodSpec.ephemeralContainers", "PodSpec.nodeName",
+        "ExactDeviceRequest.adminAccess", "LifecycleHandler.tcpSocket",
+        "PodSpec.activeDeadlineSeconds", "PodSpec.ephemeralContainers", "PodSpec.nodeName",
+        # Dropped
+        *(
+            f"{type_name.rpartition('.')[2]}.{field}"
+            for type_name, fields in DISABLED_FIELDS.items()
+            for field in fields
+        ),
     }
 )  # fmt: skip
 
@@ -198,11 +205,13 @@ VALUES: dict[str, Any] = {
     "admissionReviewVersions": ["v1"],
     "allocationMode": "ExactCount",
     "apiGroup": "rbac.authorization.k8s.io",
+    "bindingFailureConditions": ["b"],
     "caBundle": b64encode(certificates.AUTHORITY.encode()).decode(),
     "cidr": "10.0.0.0/16",
     "cidrs": ["10.0.0.0/24"],
     "clusterIPs": ["127.9.0.77"],
     "conversionReviewVersions": ["v1"],
+    "diskURI": "/subscriptions/a",
     "divisor": "1m",
     "finalizers": ["example.com/a"],
     "except": ["10.0.1.0/24"],
@@ -217,6 +226,10 @@ VALUES: dict[str, Any] = {
     "hard": {"pods": "1"},
     "healthCheckNodePort": 30124,
     "imagePullPolicy": "Always",
+    "inlineVolumeSpec": {
+        "accessModes": ["ReadWriteOnce"],
+        "csi": {"driver": "a", "volumeHandle": "a"},
+    },
     "ip": "10.1.2.3",
     "ipFamilies": ["IPv4"],
     "ipFamilyPolicy": "SingleStack",
@@ -249,6 +262,7 @@ VALUES: dict[str, Any] = {
     "progressDeadlineSeconds": 100,
     "pullPolicy": "Always",
     "readinessProbe": {"grpc": {"port": 1, "service": "a"}, "successThreshold": 2},
+    "registry": "a:1",
     "reinvocationPolicy": "IfNeeded",
     "resourceName": "cpu",
     "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"},
@@ -259,6 +273,7 @@ VALUES: dict[str, Any] = {
     "signerName": "example.com/a",
     "specReplicasPath": ".spec.replicas",
     "statusReplicasPath": ".status.replicas",
+    "stopSignal": "SIGINT",
     "stubPKCS10Request": certificates.REQUEST_CONTENT,
     "trustBundle": certificates.AUTHORITY,
     "url": "https://example.com/a",
@@ -282,12 +297,14 @@ VALUES: dict[str, Any] = {
     "CustomResourceSubresources.status": {},
     "DeploymentStrategy.type": "RollingUpdate",
     "DeviceCapacity.requestPolicy": {"default": "1", "validValues": ["1", "2"]},
+    "DeviceCapacity.value": "2",
     "DeviceClaimConfiguration.requests": ["a0"],
     "DeviceConstraint.requests": ["a0"],
     "DeviceTaint.effect": "NoSchedule",
     "DeviceToleration.effect": "NoSchedule",
     "DeviceToleration.operator": "Equal",
     "DownwardAPIVolumeFile.path": "a#",
+    "Endpoint.addresses": ["a.example.com"],
     "Event.type": "Normal",
     "EventSeries.count": 2,
     "FlowDistinguisherMethod.type": "ByUser",
@@ -329,6 +346,7 @@ VALUES: dict[str, Any] = {
         "kind": "VolumeSnapshot",
         "name": "a",
     },
+    "PersistentVolumeClaimTemplate.metadata": {"labels": {"a": "a"}},
     "PersistentVolumeSpec.capacity": {"storage": "1Gi"},
     "PodAffinityTerm.matchLabelKeys": ["c"],
     "PodAffinityTerm.mismatchLabelKeys": ["d"],
@@ -340,6 +358,7 @@ VALUES: dict[str, Any] = {
     "PolicyRulesWithSubjects.subjects": _SUBJECTS,
     "PriorityLevelConfigurationSpec.type": "Limited",
     "ProjectedVolumeSource.sources": _PROJECTED,
+    "ResourceClaimTemplateSpec.metadata": {"labels": {"a": "a"}},
     "ResourceFieldSelector.containerName": "a0",
     "ResourceFieldSelector.resource": "limits.cpu",
     "ResourcePolicyRule.verbs": ["get"],
@@ -354,6 +373,7 @@ VALUES: dict[str, Any] = {
     "RoleRef.kind": "ClusterRole",
     "RuleWithOperations.scope": "Cluster",
     "Secret.type": "Opaque",
+    "ServiceAccount.secrets": [{"name": "a"}],
     "ServiceReference.path": "/a",
     "ServiceSpec.clusterIP": "127.9.0.77",
     "ServiceSpec.trafficDistribution": "PreferClose",

@@ -44,7 +44,8 @@ def test_texts_are_upstreams() -> None:
         "'.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or "
         "'my_value',  or '12345', regex used for validation is "
     )
-    assert names.dns_label_errors("a" * 64) == ["must be no more than 63 bytes"]
+    assert names.dns_label_errors("a" * 64) == ["must be no more than 63 characters"]
+    assert names.dns_label_errors("a.b") == ["must not contain dots"]
     assert names.qualified_name_errors("x/")[0] == "name part must be non-empty"
 
 

@@ -247,3 +247,69 @@ def test_a_pod_with_resources_of_its_own_asks_for_what_its_containers_do() -> No
     }
     resources = created(POD, changes)["spec"]["resources"]
     assert resources["requests"] == {"cpu": "1", "memory": "1Gi"}
+
+
+def test_pod_level_resources_get_the_limits_of_the_containers_and_decide_the_class() -> None:
+    amounts = {"cpu": "1", "memory": "1Gi"}
+    changes = {"spec.resources.requests": amounts, f"{MAIN}.resources.limits": {"cpu": "500m"}}
+    assert created(POD, changes)["spec"]["resources"]["limits"] == {"cpu": "1"}
+    assert created(POD, {"spec.resources.limits": amounts})["status"]["qosClass"] == "Guaranteed"
+
+
+SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
+APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/main"
+WINDOWS = "spec.securityContext.windowsOptions"
+LOCAL = {"type": "Localhost", "localhostProfile": "a"}
+
+
+def annotated(key: str, value: str, more: Object | None = None) -> Object:
+    return {f"{MAIN}.name": "main", "metadata.annotations": {key: value}, **(more or {})}
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        (annotated(SECCOMP, "a"), f'annotations.{SECCOMP}: Invalid value: "a": must be a valid'),
+        (annotated(SECCOMP, "localhost/../a"), "must not contain '..'"),
+        (
+            annotated(SECCOMP, "unconfined", {"spec.securityContext.seccompProfile": LOCAL}),
+            "seccompProfile.type: Forbidden: seccomp type in annotation and field must match",
+        ),
+        (annotated(APP_ARMOR, "a"), 'invalid AppArmor profile name: "a"'),
+        (
+            annotated(APP_ARMOR, "localhost/b", {f"{MAIN}.securityContext.appArmorProfile": LOCAL}),
+            "localhostProfile: Forbidden: apparmor profile in annotation and field must match",
+        ),
+        ({f"{WINDOWS}.runAsUserName": "a\\b\\c"}, "cannot contain more than one backslash"),
+        ({f"{WINDOWS}.runAsUserName": "NT AUTHORITY\\"}, "runAsUserName's User cannot be empty"),
+        ({f"{WINDOWS}.hostProcess": True}, "hostNetwork must be true if pod contains any"),
+        ({"spec.resources.limits": {"ephemeral-storage": "1"}}, "Unsupported value"),
+        (
+            {"spec.resources.requests.cpu": "1", f"{MAIN}.resources.requests.cpu": "2"},
+            "must be greater than or equal to aggregate container requests of 2",
+        ),
+        (
+            {
+                "spec.resources.limits.cpu": "1",
+                f"{MAIN}.resources": {"limits": {"cpu": "2"}, "requests": {"cpu": "1"}},
+            },
+            "must be less than or equal to pod limits of 1",
+        ),
+        ({"spec.os.name": "linux", f"{MAIN}.lifecycle.stopSignal": "HUP"}, "Unsupported value"),
+        ({f"{MAIN}.envFrom": [{"secretRef": {"name": "A"}}]}, "secretRef.name: Invalid value"),
+        (
+            {f"{MAIN}.livenessProbe.httpGet": {"port": 1, "httpHeaders": [{"name": "a\r\nb"}]}},
+            "a valid HTTP header must consist of",
+        ),
+    ],
+)
+def test_profiles_systems_and_pod_level_resources(changes: Object, expected: str) -> None:
+    [error] = refusals(POD, changes)
+    assert expected in error
+
+
+def test_an_app_armor_annotation_becomes_the_field_that_kubelets_read() -> None:
+    changes = annotated(APP_ARMOR, "localhost/a")
+    [container] = created(POD, changes)["spec"]["containers"]
+    assert container["securityContext"] == {"appArmorProfile": LOCAL}
+    assert refusals(POD, changes) == []

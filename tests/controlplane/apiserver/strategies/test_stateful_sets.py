@@ -24,7 +24,10 @@ def test_defaults() -> None:
     } == {
         "replicas": 1,
         "podManagementPolicy": "OrderedReady",
-        "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}},
+        "updateStrategy": {
+            "type": "RollingUpdate",
+            "rollingUpdate": {"partition": 0, "maxUnavailable": 1},
+        },
         "revisionHistoryLimit": 10,
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"},
     }
@@ -83,7 +86,7 @@ def test_mistakes_are_named_with_their_path(changes: Changes, expected: list[str
 
 def test_its_name_begins_hostnames() -> None:
     [error] = refusals(STATEFUL_SET, {"metadata.name": "a.b"})
-    assert error.startswith('metadata.name: Invalid value: "a.b": a lowercase RFC 1123 label')
+    assert error.startswith('metadata.name: Invalid value: "a.b": must not contain dots')
 
 
 @pytest.mark.parametrize(

@@ -102,8 +102,11 @@ def test_what_is_valid_is_accepted_as_it_is_and_again(kind: Kind) -> None:
         ),
         (
             kinds.PERSISTENT_VOLUME_CLAIM,
-            {"spec.dataSourceRef": {"kind": "Pod", "name": "a", "namespace": "b"}},
-            "must be 'PersistentVolumeClaim' when referencing the default apiGroup",
+            {
+                "spec.dataSourceRef": {"kind": "PersistentVolumeClaim", "name": "a"},
+                "spec.dataSource": {"kind": "PersistentVolumeClaim", "name": "b"},
+            },
+            "must match dataSourceRef",
         ),
         (kinds.STORAGE_CLASS, {"provisioner": ""}, "provisioner: Required value"),
         (kinds.STORAGE_CLASS, {"parameters": {"": "v"}}, "field can not be empty."),
@@ -285,3 +288,10 @@ def test_what_is_accepted_with_a_warning(kind: Kind, changes: Changes, expected:
     assert refusals(kind, {**VALID[kind], **changes}) == []
     [warning] = STRATEGIES[kind].warnings(created(kind, {**VALID[kind], **changes}))
     assert expected in warning
+
+
+def test_a_source_in_the_core_group_is_a_claim_and_one_in_another_namespace_is_dropped() -> None:
+    kind, source = kinds.PERSISTENT_VOLUME_CLAIM, {"kind": "Pod", "name": "a"}
+    assert "must be 'PersistentVolumeClaim'" in refusals(kind, {"spec.dataSourceRef": source})[0]
+    claim = created(kind, {"spec.dataSourceRef": {**source, "namespace": "b"}})
+    assert "dataSourceRef" not in claim["spec"]
