@@ -17,16 +17,20 @@ _NO_QUEUES = "requests are limited in number, but not queued by priority"
 REASONS: Final[Mapping[Kind, str]] = {
     kinds.API_SERVICE: "requests are not passed on to aggregated API servers",
     kinds.CSI_DRIVER: _NO_DRIVERS,
+    kinds.CSI_STORAGE_CAPACITY: _NO_DRIVERS,
     kinds.FLOW_SCHEMA: _NO_QUEUES,
     kinds.INGRESS: "there is no ingress controller; one that you install finds them",
     kinds.MUTATING_ADMISSION_POLICY: _NO_POLICIES,
+    kinds.MUTATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
     kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.NETWORK_POLICY: "traffic between pods of one machine is not filtered",
     kinds.PRIORITY_LEVEL_CONFIGURATION: _NO_QUEUES,
     kinds.STORAGE_VERSION_MIGRATION: "stored objects are rewritten when they change",
     kinds.VALIDATING_ADMISSION_POLICY: _NO_POLICIES,
+    kinds.VALIDATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
     kinds.VALIDATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.VOLUME_ATTACHMENT: _NO_DRIVERS,
+    kinds.VOLUME_ATTRIBUTES_CLASS: _NO_DRIVERS,
 }
 
 
