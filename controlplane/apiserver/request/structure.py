@@ -46,7 +46,7 @@ def accept(
     Undecodable or errors.Invalid.
     """
     findings = check(obj)
-    if not (findings.errors or findings.unknown or duplicates):
+    if not (findings.errors or findings.unknown or findings.dropped or duplicates):
         return []
     if wrong_types := findings.type_errors:
         first = wrong_types[0]
