@@ -340,11 +340,13 @@ class LocalCluster:
         self._start_missing(cluster, started)
         self._say("waiting until all is Ready")
         logs = self.layout.log("*")
+        patience = min(PROBE_SECONDS, max(1.0, deadline.remaining))
         try:
-            with ApiProbe.of(self.layout).asking(PROBE_SECONDS) as ask:
+            with ApiProbe.of(self.layout).asking(patience) as ask:
                 interval = 0.2 if cluster.machine else POLL_SECONDS
                 deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
         except WaitTimeout as error:
+            self._check_alive(started)  # One may have ended during the last probe.
             raise ClusterError(str(error)) from None
 
     def _register_again(self, deleted: Sequence[str], started: dict[str, StartedProcess]) -> None:

@@ -155,7 +155,8 @@ def test_a_port_of_any_part_in_use_is_named(podling: Shell) -> None:
     ):
         podling("down")  # the parts whose ports were free run
         with socket.create_server(address):
-            for seconds in ("4", "40"):  # a busy machine needs longer to come upon it
+            # A kubelet keeps trying its port, so `up` names that only when it times out.
+            for seconds in ("2", "3", "10", "60"):  # A busy machine needs longer.
                 said = podling("up", "--timeout", seconds, fails=True)
                 if "in use" in said:
                     break
