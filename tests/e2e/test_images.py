@@ -21,7 +21,7 @@ async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> Non
     files = made_images.layer({"etc/motd": b"from the image\n"})
     shop = made_images.image(
         [made_images.programs("sh", "cat", "sleep"), files],
-        Entrypoint=["sh", "-c", "cat /etc/motd; echo $COLOUR; exec sleep 1000"],
+        Entrypoint=["sh", "-c", "trap exit TERM; cat /etc/motd; echo $COLOUR; sleep 1000 & wait"],
         Env=["PATH=/bin", "COLOUR=blue"],
     )
     async with serving() as registry:

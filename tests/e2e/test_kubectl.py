@@ -9,6 +9,7 @@ import pytest
 
 from podling.launcher.images import ImageTable
 from podling.testing.cluster import ClusterNamespace, KubectlError, TestCluster
+from podling.testing.clusters import Clusters
 from tests.e2e.conftest import install_guestbook, service_url
 from tests.e2e.waiting import eventually, fetch
 
@@ -34,6 +35,14 @@ def shop(podling_namespace: ClusterNamespace) -> Iterator[ClusterNamespace]:
     yield podling_namespace
 
 
+@pytest.fixture(scope="module")
+def shared(podling_clusters: Clusters) -> Iterator[ClusterNamespace]:
+    """The same, once for all tests that leave its objects as they are."""
+    with podling_clusters.shared(replicas=3, nodes=3).namespace() as namespace:
+        install_guestbook(namespace.cluster, namespace.name)
+        yield namespace
+
+
 def test_all_nodes_are_ready(podling_cluster: TestCluster) -> None:
     podling_cluster.kubectl("wait", "--for=condition=Ready", "node", "--all", "--timeout=80s")
     assert podling_cluster.kubectl("get", "nodes").count(" Ready ") == 3
@@ -46,8 +55,8 @@ def test_resources_are_listed_with_their_short_names(podling_cluster: TestCluste
     assert "deploy" in listed.split()
 
 
-def test_the_guestbook_answers_and_remembers(shop: ClusterNamespace) -> None:
-    url = service_url(shop.cluster, shop.name, "frontend")
+def test_the_guestbook_answers_and_remembers(shared: ClusterNamespace) -> None:
+    url = service_url(shared.cluster, shared.name, "frontend")
     eventually(lambda: "Guestbook" in fetch(url), 60, lambda: f"{url} to answer")
     entry = b"name=Ada&text=hello"
     eventually(lambda: "Ada" in fetch(url, post=entry), 60, lambda: "an entry to be taken")
@@ -65,12 +74,12 @@ def test_a_named_command_runs_as_an_image_and_binds_its_pods_address(
     eventually(lambda: "Directory listing" in fetch(url), 60, lambda: f"{url} to answer")
 
 
-def test_pods_are_spread_and_can_be_described(shop: ClusterNamespace) -> None:
-    pods = json.loads(shop.kubectl("get", "pods", "-l", "tier=frontend", "-o", "json"))["items"]
+def test_pods_are_spread_and_can_be_described(shared: ClusterNamespace) -> None:
+    pods = json.loads(shared.kubectl("get", "pods", "-l", "tier=frontend", "-o", "json"))["items"]
     assert len({pod["spec"]["nodeName"] for pod in pods}) == 3
 
     def told() -> bool:
-        text = shop.kubectl("describe", "pod", pods[0]["metadata"]["name"])
+        text = shared.kubectl("describe", "pod", pods[0]["metadata"]["name"])
         return "Successfully assigned" in text and "Started" in text
 
     eventually(told, 60, lambda: "the events of the pod")
@@ -154,11 +163,11 @@ def test_deleting_a_deployment_takes_its_pods(shop: ClusterNamespace) -> None:
     )
 
 
-def test_applying_again_changes_nothing(shop: ClusterNamespace) -> None:
+def test_applying_again_changes_nothing(shared: ClusterNamespace) -> None:
     version = "jsonpath={.metadata.resourceVersion}"
-    before = shop.kubectl("get", "service", "frontend", "-o", version)
-    install_guestbook(shop.cluster, shop.name)
-    assert shop.kubectl("get", "service", "frontend", "-o", version) == before
+    before = shared.kubectl("get", "service", "frontend", "-o", version)
+    install_guestbook(shared.cluster, shared.name)
+    assert shared.kubectl("get", "service", "frontend", "-o", version) == before
 
 
 def test_a_secret_reaches_a_pod(podling_namespace: ClusterNamespace) -> None:

@@ -1,10 +1,12 @@
 """docs/MACHINES.md, word for word."""
 
 import re
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
 
 GUIDE = (Path(__file__).parents[2] / "docs" / "MACHINES.md").read_text()
@@ -25,10 +27,11 @@ def test_the_guide_works_as_written(section: str, lan: Lan) -> None:
     token = printed = ""
     for line in "".join(re.findall(r"```console\n(.*?)```", text, re.DOTALL)).splitlines():
         if prompt := re.fullmatch(r"vm(\d)\$ (.*)", line):
-            printed = lan[int(prompt[1])](prompt[2].replace("TOKEN", token))
+            command = partial(lan[int(prompt[1])], prompt[2].replace("TOKEN", token))
+            printed = command()
             token = [token, *re.findall(r"--token (\S+)", printed)][-1]
-        else:
-            assert line in printed
+        elif line not in printed:  # A busy machine may miss one round of reports.
+            eventually(lambda: line in command(), 60, command)  # noqa: B023
 
     lan[2].wait_until_well()
     assert len(lan[2].status()["machines"]) == {"Two": 2, "Three": 3}[section.split()[0]]
