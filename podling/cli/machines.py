@@ -91,6 +91,7 @@ def machine() -> None:
 @click.pass_obj
 def remove(layout: Layout, name: str) -> None:
     """Remove a machine for good, with its replica and its Node. Drain one that still runs first."""
+    say(f"removing {name} from the store, and its Node")
     removed = Administration(layout, system_wall_clock).remove(name)
     click.echo(f"removed {name}, and revoked its certificates")
     if removed.has_replica:

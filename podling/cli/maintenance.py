@@ -1,6 +1,8 @@
 """`podling install`, `supervise` and `upgrade`: a machine over reboots and releases."""
 
 import os
+import pwd
+import re
 import shlex
 import subprocess
 from pathlib import Path
@@ -20,6 +22,8 @@ from podling.node.runtime.shim import protocol
 
 SYSTEMD_RUNS = Path("/run/systemd/system")
 """sd_booted(3)."""
+LINGERING = Path("/var/lib/systemd/linger")
+"""Has a file for each user whose services start at boot."""
 TIMEOUT = 300.0
 
 
@@ -36,6 +40,7 @@ def install(layout: Layout, unit: str) -> None:
     cluster_file.load(layout.cluster_file)
     user = os.geteuid() != 0
     path = supervision.unit_directory(user=user) / f"{unit}.service"
+    _check_unit(layout, unit, path)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(supervision.unit(layout, user=user))
     click.echo(f"wrote {path}")
@@ -43,9 +48,11 @@ def install(layout: Layout, unit: str) -> None:
         command = shlex.join(supervision.command(layout, "supervise"))
         say(f"warning: systemd does not run here; have this started at boot instead: {command}")
         return
-    systemctl = ["systemctl", *(["--user"] if user else [])]
+    systemctl = ["systemctl"]
     if user:
-        _run("loginctl", "enable-linger")
+        _enable_linger()
+        # After `su` or `sudo -u` the variable is missing, or another user's.
+        systemctl = ["env", f"XDG_RUNTIME_DIR=/run/user/{os.geteuid()}", "systemctl", "--user"]
     _run(*systemctl, "daemon-reload")
     _run(*systemctl, "enable", path.name)
     launcher = local_cluster(layout)
@@ -56,10 +63,30 @@ def install(layout: Layout, unit: str) -> None:
     click.echo(f"{path.name} runs, and starts at boot")
 
 
+def _check_unit(layout: Layout, name: str, path: Path) -> None:
+    """It may replace only the unit of this cluster, or of one that is gone."""
+    if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
+        raise click.ClickException(f"--unit takes letters, digits and dashes, not {name!r}")
+    if path.exists():
+        found = re.search(r"^ConditionPathExists=(.*/cluster\.yaml)$", path.read_text(), re.M)
+        owner = Path(found[1].replace("%%", "%")) if found else path
+        if owner.exists() and not owner.samefile(layout.cluster_file):
+            raise click.ClickException(f"{path} is not this cluster's: choose another --unit")
+
+
+def _enable_linger() -> None:
+    name = pwd.getpwuid(os.geteuid()).pw_name
+    if not (LINGERING / name).exists() and subprocess.call(["loginctl", "enable-linger", name]):
+        raise click.ClickException(
+            f"your services would not start at boot: have root run `loginctl enable-linger {name}`,"
+            " then repeat `podling install`"
+        )
+
+
 def _run(*command: str) -> None:
     say(shlex.join(command))
     if subprocess.call(command):
-        raise click.ClickException(f"{command[0]} failed; repeat `podling install` once it works")
+        raise click.ClickException("that failed; repeat `podling install` once it works")
 
 
 @click.command()

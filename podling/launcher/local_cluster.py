@@ -142,6 +142,7 @@ class LocalCluster:
         """Stop every process, pods first; `purge` then forgets everything the cluster knew."""
         if not (self.layout.root / "run").exists():
             return
+        supervision.stop_service(self.layout)
         with self.one_at_a_time(Deadline(DOWN_SECONDS)):
             self.stop([supervision.NAME])
             self._stop_in_order(self.running())

@@ -71,7 +71,20 @@ def supervise(layout: Layout) -> None:
 
 def start_service(layout: Layout) -> bool:
     """Start the service that `podling install` made, if there is one; whether that worked."""
-    return layout.service.exists() and not subprocess.call(shlex.split(layout.service.read_text()))
+    return _control(layout, "start")
+
+
+def stop_service(layout: Layout) -> None:
+    """Stop it and wait, or its ExecStop could stop the next cluster in this folder."""
+    if "SERVICE_RESULT" not in os.environ:  # systemd.exec(5): set for ExecStop
+        _control(layout, "stop")
+
+
+def _control(layout: Layout, verb: str) -> bool:
+    if not layout.service.exists():
+        return False
+    *systemctl, _, name = shlex.split(layout.service.read_text())
+    return not subprocess.call([*systemctl, verb, name])
 
 
 def unit(layout: Layout, *, user: bool) -> str:

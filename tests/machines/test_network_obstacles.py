@@ -80,3 +80,21 @@ def test_a_tunnel_that_is_closed_after_joining_is_an_event(lan: Lan) -> None:
     one, two = lan.cluster("node")
     two.root("iptables -A INPUT -p udp --dport 8472 -j DROP")
     wait_for_event(one, "PeerUnreachable", "allow UDP port 8472")
+
+
+@without_root
+def test_a_node_gets_neither_the_range_nor_the_address_of_another(lan: Lan) -> None:
+    one, two, three = lan.cluster("node", "node")
+    pods = deploy(one, pod("a", "node-vm1", 80), pod("b", "node-vm2", 80))
+    three("podling down")
+    taken = pods["b"].rpartition(".")[0]
+    free = f"{taken.rpartition('.')[0]}.99"
+    for address, pod_range in ((two.address, free), (three.address, taken)):
+        one("podling kubectl delete node node-vm3")
+        spec = {"podCIDR": f"{pod_range}.0/24"}
+        status = {"addresses": [{"type": "InternalIP", "address": address}]}
+        node = {"metadata": {"name": "node-vm3"}, "spec": spec, "status": status}
+        one.apply({"apiVersion": "v1", "kind": "Node", **node})
+        two("podling upgrade --certificates")  # The link must be made again.
+        assert in_pod(one, "a", CLIENT, f"{pods['b']}:80") == [f"b {pods['a']}"] * 2
+    wait_for_event(one, "PodRangesOverlap", "overlaps that of node-vm2")

@@ -1,6 +1,6 @@
 """What a machine's agent is asked over HTTPS, and answers, as JSON. Pure.
 
-    GET    /v1/hello           anyone           Hello
+    GET    /v1/hello           anyone           Hello; also whether the caller was removed
     POST   /v1/echo            anyone           the body again: do full-sized packets pass?
     POST   /v1/preflight       a token          JoinRequest -> Offer; changes nothing
     POST   /v1/join            a token          JoinRequest -> Offer, with credentials
