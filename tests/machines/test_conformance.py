@@ -25,3 +25,4 @@ def test_containers_conform(lan: Lan, level: str) -> None:
     made_images.write_layout(machine.home / "image", {AGNHOST: image})
     machine("podling image load image && podling up --replicas 1 --nodes 2")
     machine(f"podling conformance --needs {level} --patience 2 --workers 4 -- --tb=short", 1400)
+    assert not machine.run("grep -h -B1 -A40 Traceback .podling/logs/node-*.log").stdout

@@ -83,6 +83,7 @@ def test_each_replica_and_each_service_answers(
         check_answers(machine, name)
     events = machine("podling kubectl events")
     assert ("stands in" in events or "ImageNotPulled" in events) != own_roots
+    assert "FailedSync" not in events
     machine("podling down --purge")
     assert not machine.layout.root.exists()
 
