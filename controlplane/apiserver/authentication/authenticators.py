@@ -53,6 +53,8 @@ class Authenticators:
         user = authn.identify(certificate)
         if self.is_revoked(user):
             raise errors.Unauthorized()
+        if not authorization:
+            return user
         scheme, _, token = authorization.strip().partition(" ")
         if user != authn.ANONYMOUS_USER or scheme.lower() != "bearer" or not token.strip():
             return user

@@ -22,11 +22,12 @@ from podling.kube.objects import errors, meta
 
 ADMIN_ACCESS = "resource.kubernetes.io/admin-access"
 """A label of namespaces."""
-_CLAIMS = (kinds.RESOURCE_CLAIM, kinds.RESOURCE_CLAIM_TEMPLATE)
 
 
 class NodeRestriction:
     """What the agent of a node may write, and which tokens and certificates it may request."""
+
+    applies_to = None
 
     def __init__(self, access: AccessControl, cache: WatchCache, catalogue: Catalogue) -> None:
         self._access = access
@@ -48,6 +49,8 @@ class NodeRestriction:
 class EscalationPrevention:
     """Writing a role or binding requires holding what it grants, or `escalate` or `bind`."""
 
+    applies_to = (kinds.ROLE, kinds.CLUSTER_ROLE, kinds.ROLE_BINDING, kinds.CLUSTER_ROLE_BINDING)
+
     def __init__(self, access: AccessControl) -> None:
         self._access = access
         self._check = EscalationCheck(access.index, access.authorizer)
@@ -62,12 +65,14 @@ class EscalationPrevention:
         user, obj, old = admission.user, admission.obj, admission.old
         if admission.kind in (kinds.ROLE, kinds.CLUSTER_ROLE):
             await self._access.settle(user, lambda: self._check.check_role(user, obj, old))
-        elif admission.kind in (kinds.ROLE_BINDING, kinds.CLUSTER_ROLE_BINDING):
+        else:
             await self._access.settle(user, lambda: self._check.check_binding(user, obj, old))
 
 
 class SignerPermissions:
     """Approving, signing and attesting require that permission on the signer."""
+
+    applies_to = None
 
     def __init__(self, access: AccessControl) -> None:
         self._access = access
@@ -108,6 +113,8 @@ def _subject_refusal(admission: Admission) -> str:
 class DeviceAdminAccess:
     """Only claims in a namespace with the label ADMIN_ACCESS reach devices that others use."""
 
+    applies_to = (kinds.RESOURCE_CLAIM, kinds.RESOURCE_CLAIM_TEMPLATE)
+
     def __init__(self, namespaces: Existing) -> None:
         self._namespaces = namespaces
 
@@ -115,8 +122,6 @@ class DeviceAdminAccess:
         """It changes nothing."""
 
     async def validate(self, admission: Admission) -> None:
-        if admission.kind not in _CLAIMS:
-            return
         added = _admin_access_paths(admission.obj) - _admin_access_paths(admission.old)
         if not added:
             return

@@ -5,7 +5,7 @@ the object was read again. Plug-ins run in the order in which they are given. So
 document "Admission control in Kubernetes".
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from msgspec import Struct
@@ -37,6 +37,10 @@ class Admission(Struct, frozen=True):
 class AdmissionPlugin(Protocol):
     """One rule. Both raise an ApiError to refuse."""
 
+    @property
+    def applies_to(self) -> Collection[Kind] | None:
+        """The kinds, in their storage version, for which it is called; None: all."""
+
     async def mutate(self, admission: Admission) -> None:
         """Change `admission.obj` in place."""
 
@@ -48,12 +52,17 @@ class AdmissionChain:
     """All rules, as one."""
 
     def __init__(self, plugins: Sequence[AdmissionPlugin]) -> None:
-        self._plugins = plugins
+        self._for_all = [each for each in plugins if each.applies_to is None]
+        self._by_kind = {
+            kind: [each for each in plugins if each.applies_to is None or kind in each.applies_to]
+            for plugin in plugins
+            for kind in plugin.applies_to or ()
+        }
 
     async def mutate(self, admission: Admission) -> None:
-        for plugin in self._plugins:
+        for plugin in self._by_kind.get(admission.kind, self._for_all):
             await plugin.mutate(admission)
 
     async def validate(self, admission: Admission) -> None:
-        for plugin in self._plugins:
+        for plugin in self._by_kind.get(admission.kind, self._for_all):
             await plugin.validate(admission)

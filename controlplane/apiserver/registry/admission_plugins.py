@@ -27,6 +27,8 @@ UNREACHABLE_TAINT = "node.kubernetes.io/unreachable"
 class NamespaceLifecycle:
     """Objects are created in namespaces that exist and are not going away."""
 
+    applies_to = None
+
     def __init__(self, namespaces: Existing) -> None:
         self._namespaces = namespaces
 
@@ -72,6 +74,8 @@ class NamespaceLifecycle:
 class DefaultTolerationSeconds:
     """A pod stays on a node that is gone for so long and no longer, unless it says otherwise."""
 
+    applies_to = (POD,)
+
     def __init__(self, not_ready_seconds: int, unreachable_seconds: int) -> None:
         self._seconds = {
             NOT_READY_TAINT: not_ready_seconds,
@@ -79,7 +83,7 @@ class DefaultTolerationSeconds:
         }
 
     async def mutate(self, admission: Admission) -> None:
-        if admission.kind != POD or admission.operation == DELETE or admission.subresource:
+        if admission.operation == DELETE or admission.subresource:
             return
         assert admission.obj is not None
         spec = admission.obj.get("spec") or {}

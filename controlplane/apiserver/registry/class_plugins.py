@@ -24,6 +24,8 @@ def _forbidden(admission: Admission, message: str) -> errors.Forbidden:
 class Priority:
     """A pod has the priority of its class, or of the class that is the default of all."""
 
+    applies_to = (POD, PRIORITY_CLASS)
+
     def __init__(self, classes: Existing) -> None:
         self._classes = classes
 
@@ -88,11 +90,13 @@ def _set(spec: Object, field: str, value: Any, called: str, admission: Admission
 class RuntimeClass:
     """A pod goes where its runtime is, and pays for what that takes."""
 
+    applies_to = (POD,)
+
     def __init__(self, classes: Existing) -> None:
         self._classes = classes
 
     async def mutate(self, admission: Admission) -> None:
-        if admission.kind != POD or admission.operation != CREATE:
+        if admission.operation != CREATE:
             return
         assert admission.obj is not None
         spec = admission.obj.get("spec") or {}

@@ -26,6 +26,8 @@ _CONTAINER, _POD, _CLAIM = "Container", "Pod", "PersistentVolumeClaim"
 class LimitRanger:
     """Applies every LimitRange of the namespace."""
 
+    applies_to = (POD, PERSISTENT_VOLUME_CLAIM)
+
     def __init__(self, ranges: Existing) -> None:
         self._ranges = ranges
 

@@ -27,6 +27,8 @@ LOOKS, PAUSE = 40, 0.05
 class ServiceAccount:
     """Gives new pods an account, and the account's token."""
 
+    applies_to = (POD,)
+
     def __init__(self, accounts: Existing, rng: Random) -> None:
         self._accounts = accounts
         self._rng = rng
@@ -162,6 +164,6 @@ def _containers(spec: Object) -> Iterator[Object]:
 
 
 def _new_pod(admission: Admission) -> Object | None:
-    if admission.kind != POD or admission.operation != CREATE or admission.subresource:
+    if admission.operation != CREATE or admission.subresource:
         return None
     return admission.obj

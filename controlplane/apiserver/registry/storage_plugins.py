@@ -56,14 +56,14 @@ class DefaultClass:
     """A new object of `kind` that names no class gets the default one; "" counts as a name."""
 
     def __init__(self, kind: Kind, cache: WatchCache, catalogue: Catalogue) -> None:
-        self._kind = kind
+        self.applies_to = (kind,)
         self._cache = cache
         self._catalogue = catalogue
 
     async def mutate(self, admission: Admission) -> None:
-        if admission.operation != CREATE or admission.subresource or admission.kind != self._kind:
+        if admission.operation != CREATE or admission.subresource:
             return
-        found = CLASSIFIED[self._kind]
+        found = CLASSIFIED[admission.kind]
         assert admission.obj is not None
         spec = admission.obj.setdefault("spec", {})
         is_named = spec.get(found.field) is not None
@@ -85,6 +85,8 @@ class DefaultClass:
 class PersistentVolumeClaimResize:
     """Claims that are bound may ask for more, if their class lets volumes grow."""
 
+    applies_to = (kinds.PERSISTENT_VOLUME_CLAIM,)
+
     def __init__(self, classes: Existing) -> None:
         self._classes = classes
 
@@ -92,8 +94,7 @@ class PersistentVolumeClaimResize:
         """Changes nothing."""
 
     async def validate(self, admission: Admission) -> None:
-        is_update = admission.operation == UPDATE and not admission.subresource
-        if admission.kind != kinds.PERSISTENT_VOLUME_CLAIM or not is_update:
+        if admission.operation != UPDATE or admission.subresource:
             return
         new, old = admission.obj, admission.old
         assert new is not None
@@ -119,9 +120,11 @@ class PersistentVolumeClaimResize:
 class StorageObjectInUseProtection:
     """Volumes, claims and their attribute classes stay while they are in use."""
 
+    applies_to = tuple(FINALIZERS)
+
     async def mutate(self, admission: Admission) -> None:
-        finalizer = FINALIZERS.get(admission.kind)
-        if finalizer is None or admission.operation != CREATE or admission.subresource:
+        finalizer = FINALIZERS[admission.kind]
+        if admission.operation != CREATE or admission.subresource:
             return
         assert admission.obj is not None
         finalizers = admission.obj["metadata"].setdefault("finalizers", [])

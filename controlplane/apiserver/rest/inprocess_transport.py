@@ -7,6 +7,7 @@ virtual time and real sockets do not mix. The caller's identity is fixed when it
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
+from podling.aiokit.deadlines import Deadlines
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Stream
@@ -22,11 +23,12 @@ class InProcessTransport:
         self._handle = handle
         self._user = user
         self._tasks = TaskSet("inprocess-transport")
+        self._deadlines = Deadlines()
         self._closed = False
 
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
         try:
-            async with asyncio.timeout(timeout):
+            with self._deadlines.timeout(timeout):
                 response = await self._request(request)
                 body = response.body
                 if response.stream is not None:
@@ -37,7 +39,7 @@ class InProcessTransport:
 
     async def stream(self, request: HttpRequest, *, timeout: float) -> "InProcessStream":
         try:
-            async with asyncio.timeout(timeout):
+            with self._deadlines.timeout(timeout):
                 response = await self._request(request)
         except TimeoutError:
             raise TransportError(f"no answer within {timeout:g} s") from None

@@ -12,6 +12,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
+from podling.aiokit.deadlines import Deadlines
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.request import options, routes, warning_headers
 from podling.controlplane.apiserver.request.messages import (
@@ -68,6 +69,7 @@ class RequestHandler:
         self._unstored = unstored
         self._paths = paths
         self._responses = responses
+        self._deadlines = Deadlines()
         self._verbs: dict[str, Callable[[ObjectRequest], Awaitable[ApiResponse]]] = {
             "get": objects.get,
             "list": objects.list,
@@ -112,7 +114,7 @@ class RequestHandler:
         seconds = options.timeout(query, REQUEST_SECONDS)
         with self._in_flight.admitted(route.verb, request.user):
             try:
-                async with asyncio.timeout(seconds):
+                with self._deadlines.timeout(seconds):
                     request = await self.authorize(request, route)
                     return await self._resource(request, route, body)
             except TimeoutError:

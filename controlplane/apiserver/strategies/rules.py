@@ -31,6 +31,8 @@ def check(rules: Iterable[Rule], obj: Object | None, path: str) -> list[FieldErr
 
 def value_at(obj: Object | None, field: str) -> Any:
     """The value of a dotted path; None if any part of it is absent."""
+    if "." not in field:
+        return obj.get(field) if obj else None
     found: Any = obj
     for name in field.split("."):
         found = (found or {}).get(name)
