@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """How quickly one API server takes many watchers that all come at once, and what each costs it.
 
-    benchmarks/connections.py [--watchers 2000] [--gone 1000] [--runs 3]
+    benchmarks/connections.py [--watchers 2000] [--gone 1000] [--runs 3] [--curve X25519]
 
 Each watcher has a connection of its own, with a client certificate. `--gone` is how many clients
 came before them, found the server busy (it is stopped meanwhile), and gave up.
 The clients' half of the handshakes takes as much of this machine as the server's.
-Of the 2.5 ms that the server needs for each, OpenSSL takes half, mostly for the certificates.
+Much depends on the curve that the machine's OpenSSL configuration prefers: P-384 costs either side
+2.5 ms more than X25519, which is OpenSSL's own default.
 """
 
 import argparse
@@ -84,9 +85,12 @@ def main() -> None:
     parser.add_argument("--watchers", type=int, default=2000)
     parser.add_argument("--gone", type=int, default=0)
     parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--curve", help="the only one that the clients offer for the key exchange")
     options = parser.parse_args()
     with fresh_cluster(replicas=1, nodes=0) as cluster:
         server = only_server(cluster)
+        if options.curve:
+            server.context.set_ecdh_curve(options.curve)
         found = [
             uvloop.run(measure(server, options.watchers, options.gone)) for _ in range(options.runs)
         ]
