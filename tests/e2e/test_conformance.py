@@ -15,11 +15,23 @@ LEFT_OUT = (
 )
 
 
-def test_the_api_conforms(podling_cluster: TestCluster) -> None:
-    """All tests that need an API alone, but those about admission."""
+@pytest.mark.parametrize(
+    "levels",
+    [
+        "A",
+        # On a cluster of their own, because they taint nodes and preempt pods.
+        pytest.param("C,S", marks=[pytest.mark.slow, pytest.mark.podling(fresh=True, nodes=3)]),
+    ],
+)
+def test_the_control_plane_conforms(podling_cluster: TestCluster, levels: str) -> None:
+    """All tests of the API, controllers and scheduler, but those about admission."""
     chosen = " and ".join(f"not {module}" for module in LEFT_OUT)
-    command = [PODLING, "conformance", "--kubeconfig", podling_cluster.kubeconfig, "--needs=A"]
-    command += ["--patience=5", "--workers=3"]  # beside other tests on few cores
+    command = [PODLING, "conformance", "--kubeconfig", podling_cluster.kubeconfig]
+    command += [
+        f"--needs={levels}",
+        "--patience=5",
+        "--workers=3",
+    ]  # beside other tests on few cores
     done = subprocess.run(
         [*command, "--", "-k", chosen, "--tb=short"],
         env=podling_cluster.kubectl_environment(),
