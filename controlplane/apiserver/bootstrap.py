@@ -21,7 +21,7 @@ from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.strategies import flow_control_objects
-from podling.controlplane.apiserver.strategies.classes import SYSTEM_PRIORITIES
+from podling.controlplane.apiserver.strategies.core.classes import SYSTEM_PRIORITIES
 from podling.kube.kinds import (
     FLOW_SCHEMA,
     NAMESPACE,

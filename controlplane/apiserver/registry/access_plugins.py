@@ -13,8 +13,10 @@ from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
 from podling.controlplane.apiserver.registry.existing import Existing
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
-from podling.controlplane.apiserver.strategies.certificate_requests import parse_request
-from podling.controlplane.apiserver.strategies.rules import value_at
+from podling.controlplane.apiserver.strategies.certificates.certificate_requests import (
+    parse_request,
+)
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube import kinds

@@ -8,8 +8,8 @@ from typing import Any
 
 from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, UPDATE, Admission
 from podling.controlplane.apiserver.registry.existing import Existing
-from podling.controlplane.apiserver.strategies.classes import SYSTEM_PRIORITIES
-from podling.controlplane.apiserver.strategies.rules import same
+from podling.controlplane.apiserver.strategies.core.classes import SYSTEM_PRIORITIES
+from podling.controlplane.apiserver.strategies.validation.rules import same
 from podling.kube.kinds import POD, PRIORITY_CLASS
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object

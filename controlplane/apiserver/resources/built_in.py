@@ -18,7 +18,7 @@ from podling.controlplane.apiserver.resources.record import (
 )
 from podling.controlplane.apiserver.resources.structure import BuiltInStructure
 from podling.controlplane.apiserver.strategies import StrategyConfig, build_strategies
-from podling.controlplane.apiserver.strategies.events import validate_new_event
+from podling.controlplane.apiserver.strategies.core.events import validate_new_event
 from podling.controlplane.apiserver.strategies.generic import GenericStrategy
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.controlplane.apiserver.tables.columns import CREATED_AT, Printer

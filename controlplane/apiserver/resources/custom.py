@@ -14,8 +14,13 @@ from podling.controlplane.apiserver.resources.record import (
     Subresource,
 )
 from podling.controlplane.apiserver.storage import encoded
-from podling.controlplane.apiserver.strategies.custom_resources import CustomResourceStrategy
-from podling.controlplane.apiserver.strategies.scale import BuiltInScaling, CustomScaling
+from podling.controlplane.apiserver.strategies.apiextensions.custom_resources import (
+    CustomResourceStrategy,
+)
+from podling.controlplane.apiserver.strategies.autoscaling.scale import (
+    BuiltInScaling,
+    CustomScaling,
+)
 from podling.controlplane.apiserver.tables import ages
 from podling.controlplane.apiserver.tables.columns import NAME, Column, Printer
 from podling.kube.custom import columns, conversion, definition, openapi, subresources, type_table

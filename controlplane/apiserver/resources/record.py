@@ -7,7 +7,7 @@ from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.resources.structure import Structure
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import KeyValue
-from podling.controlplane.apiserver.strategies.scale import BuiltInScaling, Scaling
+from podling.controlplane.apiserver.strategies.autoscaling.scale import BuiltInScaling, Scaling
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.controlplane.apiserver.tables.columns import Printer
 from podling.kube.kinds import Kind

@@ -25,7 +25,9 @@ from podling.controlplane.apiserver.rest.proxy import RestProxy
 from podling.controlplane.apiserver.rest.streams import SUBRESOURCES as CONNECTED
 from podling.controlplane.apiserver.rest.streams import RestStreams
 from podling.controlplane.apiserver.rest.token_requests import TokenRequests
-from podling.controlplane.apiserver.strategies import binding, certificate_requests, scale
+from podling.controlplane.apiserver.strategies.autoscaling import scale
+from podling.controlplane.apiserver.strategies.certificates import certificate_requests
+from podling.controlplane.apiserver.strategies.pod import binding
 from podling.kube import schema, schema_table
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.meta import Object

@@ -2,7 +2,7 @@
 
 from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
 from podling.controlplane.apiserver.service_claims.node_ports import RANGE, NodePorts, PortTaken
-from podling.controlplane.apiserver.strategies.service_validation import (
+from podling.controlplane.apiserver.strategies.networking.service_validation import (
     HEALTH_CHECK_PORT,
     needs_health_check,
 )

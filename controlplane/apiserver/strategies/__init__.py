@@ -1,6 +1,6 @@
 """What the API server does differently for each kind: defaults, preparation, validation.
 
-One file per kind or small family of kinds, each with one object that satisfies
+A folder per area of the API, a file per kind or small family of kinds, whose objects satisfy
 `strategy.Strategy`; the one order of steps that all kinds share is the registry's. Everything here
 is pure: no clock, no rng, no store. What needs to know other objects (allocation of addresses,
 existence of the namespace) is admission and does not belong here.

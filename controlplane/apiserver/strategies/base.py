@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, ClassVar
 
-from podling.controlplane.apiserver.strategies.metadata_validation import (
+from podling.controlplane.apiserver.strategies.strategy import Part, WriteContext
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
     validate_annotations,
     validate_metadata,
 )
-from podling.controlplane.apiserver.strategies.strategy import Part, WriteContext
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError

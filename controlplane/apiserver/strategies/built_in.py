@@ -3,83 +3,91 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from podling.controlplane.apiserver.strategies import (
-    csi,
-    device_claims,
-    devices,
-    flow_control,
-    ingresses,
-    network_policies,
-    service_networks,
-    storage_classes,
-    webhooks,
-)
-from podling.controlplane.apiserver.strategies.admission_policies import (
+from podling.controlplane.apiserver.strategies import flow_control
+from podling.controlplane.apiserver.strategies.admissionregistration import webhooks
+from podling.controlplane.apiserver.strategies.admissionregistration.admission_policies import (
     MutatingAdmissionPolicyBindingStrategy,
     MutatingAdmissionPolicyStrategy,
     ValidatingAdmissionPolicyBindingStrategy,
     ValidatingAdmissionPolicyStrategy,
 )
-from podling.controlplane.apiserver.strategies.api_services import APIServiceStrategy
-from podling.controlplane.apiserver.strategies.autoscalers import HorizontalPodAutoscalerStrategy
-from podling.controlplane.apiserver.strategies.certificate_requests import (
+from podling.controlplane.apiserver.strategies.apiextensions.api_services import APIServiceStrategy
+from podling.controlplane.apiserver.strategies.apiextensions.custom_resource_definitions import (
+    CustomResourceDefinitionStrategy,
+)
+from podling.controlplane.apiserver.strategies.apiextensions.storage_migrations import (
+    StorageVersionMigrationStrategy,
+)
+from podling.controlplane.apiserver.strategies.apps.daemon_sets import DaemonSetStrategy
+from podling.controlplane.apiserver.strategies.apps.disruption_budgets import (
+    PodDisruptionBudgetStrategy,
+)
+from podling.controlplane.apiserver.strategies.apps.replication_controllers import (
+    ReplicationControllerStrategy,
+)
+from podling.controlplane.apiserver.strategies.apps.stateful_sets import StatefulSetStrategy
+from podling.controlplane.apiserver.strategies.apps.templates import (
+    ControllerRevisionStrategy,
+    PodTemplateStrategy,
+)
+from podling.controlplane.apiserver.strategies.apps.workloads import (
+    DeploymentStrategy,
+    ReplicaSetStrategy,
+)
+from podling.controlplane.apiserver.strategies.autoscaling.autoscalers import (
+    HorizontalPodAutoscalerStrategy,
+)
+from podling.controlplane.apiserver.strategies.batch.cron_jobs import CronJobStrategy
+from podling.controlplane.apiserver.strategies.batch.jobs import JobStrategy
+from podling.controlplane.apiserver.strategies.certificates.certificate_requests import (
     CertificateSigningRequestStrategy,
 )
-from podling.controlplane.apiserver.strategies.classes import (
+from podling.controlplane.apiserver.strategies.certificates.pod_certificate_requests import (
+    PodCertificateRequestStrategy,
+)
+from podling.controlplane.apiserver.strategies.certificates.trust_bundles import (
+    ClusterTrustBundleStrategy,
+)
+from podling.controlplane.apiserver.strategies.core.classes import (
     PriorityClassStrategy,
     RuntimeClassStrategy,
 )
-from podling.controlplane.apiserver.strategies.cluster import (
+from podling.controlplane.apiserver.strategies.core.cluster import (
     LeaseStrategy,
     NamespaceStrategy,
     NodeStrategy,
 )
-from podling.controlplane.apiserver.strategies.configuration import (
+from podling.controlplane.apiserver.strategies.core.configuration import (
     ConfigMapStrategy,
     SecretStrategy,
     ServiceAccountStrategy,
 )
-from podling.controlplane.apiserver.strategies.cron_jobs import CronJobStrategy
-from podling.controlplane.apiserver.strategies.custom_resource_definitions import (
-    CustomResourceDefinitionStrategy,
-)
-from podling.controlplane.apiserver.strategies.daemon_sets import DaemonSetStrategy
-from podling.controlplane.apiserver.strategies.disruption_budgets import PodDisruptionBudgetStrategy
-from podling.controlplane.apiserver.strategies.endpoint_slices import EndpointSliceStrategy
-from podling.controlplane.apiserver.strategies.endpoints import EndpointsStrategy
-from podling.controlplane.apiserver.strategies.events import EventStrategy
-from podling.controlplane.apiserver.strategies.jobs import JobStrategy
-from podling.controlplane.apiserver.strategies.persistent_volume_claims import (
-    PersistentVolumeClaimStrategy,
-)
-from podling.controlplane.apiserver.strategies.persistent_volumes import PersistentVolumeStrategy
-from podling.controlplane.apiserver.strategies.pod_certificate_requests import (
-    PodCertificateRequestStrategy,
-)
-from podling.controlplane.apiserver.strategies.pods import PodStrategy
-from podling.controlplane.apiserver.strategies.quotas import (
+from podling.controlplane.apiserver.strategies.core.events import EventStrategy
+from podling.controlplane.apiserver.strategies.core.quotas import (
     LimitRangeStrategy,
     ResourceQuotaStrategy,
 )
-from podling.controlplane.apiserver.strategies.rbac import RoleBindingStrategy, RoleStrategy
-from podling.controlplane.apiserver.strategies.replication_controllers import (
-    ReplicationControllerStrategy,
+from podling.controlplane.apiserver.strategies.dynamic_resources import device_claims, devices
+from podling.controlplane.apiserver.strategies.networking import (
+    ingresses,
+    network_policies,
+    service_networks,
 )
-from podling.controlplane.apiserver.strategies.services import ServiceStrategy
-from podling.controlplane.apiserver.strategies.stateful_sets import StatefulSetStrategy
-from podling.controlplane.apiserver.strategies.storage_migrations import (
-    StorageVersionMigrationStrategy,
+from podling.controlplane.apiserver.strategies.networking.endpoint_slices import (
+    EndpointSliceStrategy,
+)
+from podling.controlplane.apiserver.strategies.networking.endpoints import EndpointsStrategy
+from podling.controlplane.apiserver.strategies.networking.services import ServiceStrategy
+from podling.controlplane.apiserver.strategies.pod.pods import PodStrategy
+from podling.controlplane.apiserver.strategies.rbac import RoleBindingStrategy, RoleStrategy
+from podling.controlplane.apiserver.strategies.storage import csi, storage_classes
+from podling.controlplane.apiserver.strategies.storage.persistent_volume_claims import (
+    PersistentVolumeClaimStrategy,
+)
+from podling.controlplane.apiserver.strategies.storage.persistent_volumes import (
+    PersistentVolumeStrategy,
 )
 from podling.controlplane.apiserver.strategies.strategy import Strategy
-from podling.controlplane.apiserver.strategies.templates import (
-    ControllerRevisionStrategy,
-    PodTemplateStrategy,
-)
-from podling.controlplane.apiserver.strategies.trust_bundles import ClusterTrustBundleStrategy
-from podling.controlplane.apiserver.strategies.workloads import (
-    DeploymentStrategy,
-    ReplicaSetStrategy,
-)
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 

@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.filling import section
-from podling.controlplane.apiserver.strategies.rules import Rule, check, immutable
+from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, immutable
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 

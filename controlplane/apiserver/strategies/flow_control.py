@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.strategies.flow_control_objects import (
     MANDATORY_LEVELS,
     MANDATORY_SCHEMAS,
 )
-from podling.controlplane.apiserver.strategies.rules import (
+from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
     check,
     each,
@@ -21,7 +21,12 @@ from podling.controlplane.apiserver.strategies.rules import (
     under,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.value_rules import between, text, unique, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    between,
+    text,
+    unique,
+    value,
+)
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object

@@ -2,7 +2,7 @@
 
 from podling.controlplane.apiserver.access import rbac_validation
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
-from podling.controlplane.apiserver.strategies.metadata_validation import IMMUTABLE
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object

@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.controlplane.apiserver.strategies.rules import value_at
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube import kinds, schema_table
 from podling.kube.feature_gates import DISABLED_FIELDS
 from podling.kube.kinds import Kind

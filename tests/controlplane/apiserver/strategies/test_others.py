@@ -4,8 +4,8 @@ import copy
 import pytest
 
 from podling.controlplane.apiserver.strategies import STRATEGIES
-from podling.controlplane.apiserver.strategies.binding import bind, validate_binding
-from podling.controlplane.apiserver.strategies.cluster import NamespaceStrategy
+from podling.controlplane.apiserver.strategies.core.cluster import NamespaceStrategy
+from podling.controlplane.apiserver.strategies.pod.binding import bind, validate_binding
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube import kinds
 from podling.kube.kinds import Kind

@@ -1,0 +1,1 @@
+"""Admission webhooks and policies (API group admissionregistration.k8s.io)."""

@@ -1,0 +1,139 @@
+"""Which requests a webhook or an admission policy is about (admissionregistration.k8s.io/v1).
+
+Source: kube-apiserver's `apis/admissionregistration/validation`, texts included.
+"""
+
+from podling.controlplane.apiserver.strategies.admissionregistration.expressions import expression
+from podling.controlplane.apiserver.strategies.filling import fill, items, section
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    Rule,
+    check,
+    each,
+    maybe_one_of,
+    required,
+    selector,
+)
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    Check,
+    at_most,
+    choice,
+    text,
+    unique,
+    value,
+    values,
+)
+from podling.kube.objects import names
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
+SCOPES = ("*", "Cluster", "Namespaced")
+MAX_CONDITIONS = 64
+
+
+def _alone(field: str, called: str) -> Rule:
+    """A wildcard leaves nothing to add."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        found = obj.get(field) or ()
+        if len(found) < 2 or "*" not in found:
+            return []
+        detail = f"if '*' is present, must not specify other {called}"
+        return [FieldError.invalid(f"{path}.{field}", found, detail)]
+
+    return rule
+
+
+def _not_empty(found: str, path: str) -> list[FieldError]:
+    return [] if found else [FieldError.required(path)]
+
+
+def _validate_resources(rule: Object, path: str) -> list[FieldError]:
+    found, path = rule.get("resources") or [], f"{path}.resources"
+    errors, seen = [], set()
+    for index, name in enumerate(found):
+        resource, _, subresource = name.partition("/")
+        for wildcard in (f"{resource}/*", f"*/{subresource}"):
+            if subresource and wildcard in seen:
+                detail = f"if '{wildcard}' is present, must not specify {name}"
+                errors.append(FieldError.invalid(f"{path}[{index}]", name, detail))
+        seen.add(name)
+    if "*/*" in found and len(found) > 1:
+        detail = "if '*/*' is present, must not specify other resources"
+        errors.append(FieldError.invalid(path, found, detail))
+    if "*" in found and any(name != "*" and "/" not in name for name in found):
+        detail = "if '*' is present, must not specify other resources without subresources"
+        errors.append(FieldError.invalid(path, found, detail))
+    return errors
+
+
+RULE = (
+    required("operations"),
+    _alone("operations", "operations"),
+    values("operations", choice(*OPERATIONS)),
+    required("apiGroups"),
+    _alone("apiGroups", "API groups"),
+    required("apiVersions"),
+    _alone("apiVersions", "API versions"),
+    values("apiVersions", _not_empty),
+    required("resources"),
+    values("resources", _not_empty),
+    _validate_resources,
+    maybe_one_of("scope", *SCOPES),
+)
+"""For a RuleWithOperations."""
+
+_NAMED_RULE = (
+    *RULE,
+    values("resourceNames", text(names.path_segment_errors)),
+    unique("resourceNames"),
+)
+
+MATCH_RESOURCES = (
+    maybe_one_of("matchPolicy", "Equivalent", "Exact"),
+    selector("namespaceSelector"),
+    selector("objectSelector"),
+    each("resourceRules", *_NAMED_RULE),
+    each("excludeResourceRules", *_NAMED_RULE),
+)
+
+
+def default_matching(part: Object) -> None:
+    """What webhooks and policies have in common: everything matches, in any version."""
+    fill(part, "matchPolicy", "Equivalent")
+    section(part, "namespaceSelector")
+    section(part, "objectSelector")
+    for field in ("rules", "resourceRules", "excludeResourceRules"):
+        for rule in items(part, field):
+            fill(rule, "scope", "*")
+
+
+def match_conditions(*, has_params: bool = False) -> Rule:
+    """Expressions that have to be true for the webhook or policy to be called at all."""
+
+    def condition(written: str, path: str) -> list[FieldError]:
+        return expression(written, path, ("bool",), has_params=has_params)
+
+    rules = (
+        value("matchConditions", at_most(MAX_CONDITIONS)),
+        each("matchConditions", *written("expression", condition), *named()),
+        unique("matchConditions", "name"),
+    )
+    return lambda obj, path: check(rules, obj, path)
+
+
+def named() -> tuple[Rule, Rule]:
+    return required("name"), value("name", text(names.qualified_name_errors))
+
+
+def written(field: str, check_expression: Check, detail: str = "") -> tuple[Rule, Rule]:
+    """An expression that is more than blanks."""
+
+    def is_there(obj: Object, path: str) -> list[FieldError]:
+        is_blank = not (obj.get(field) or "").strip()
+        return [FieldError.required(f"{path}.{field}", detail)] if is_blank else []
+
+    def is_right(found: str, path: str) -> list[FieldError]:
+        return check_expression(found, path) if found.strip() else []
+
+    return is_there, value(field, is_right)

@@ -1,0 +1,199 @@
+"""MutatingWebhookConfiguration and ValidatingWebhookConfiguration."""
+
+from typing import Any
+from urllib.parse import urlsplit
+
+from podling.controlplane.apiserver.strategies.admissionregistration.match_rules import (
+    RULE,
+    default_matching,
+    match_conditions,
+)
+from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
+from podling.controlplane.apiserver.strategies.filling import fill, items
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    check,
+    each,
+    maybe_one_of,
+    required,
+    selector,
+    value_at,
+)
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    between,
+    choice,
+    text,
+    unique,
+    value,
+    values,
+)
+from podling.kube.objects import names
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+REVIEW_VERSIONS = ("v1", "v1beta1")
+SIDE_EFFECTS = ("None", "NoneOnDryRun")
+STATIC_SUFFIX = ".static.k8s.io"
+FORM = "; desired format: https://host[/path]"
+"""Of a URL."""
+
+_NEVER_CALLED = {
+    "authentication.k8s.io": ("selfsubjectreviews", "tokenreviews"),
+    "authorization.k8s.io": (
+        "localsubjectaccessreviews", "selfsubjectaccessreviews", "selfsubjectrulesreviews",
+        "subjectaccessreviews",
+    ),
+}  # fmt: skip
+"""API group -> resources that webhooks have no say in: the cluster could lock itself out."""
+
+
+def static_name_errors(name: str) -> list[str]:
+    """Names of what is configured by files, not through the API."""
+    if not name.endswith(STATIC_SUFFIX):
+        return []
+    return [
+        f'names ending with "{STATIC_SUFFIX}" are reserved for static manifest-based '
+        "configurations and cannot be managed via the API"
+    ]
+
+
+def _hook_name(name: str, path: str) -> list[FieldError]:
+    if texts := names.dns_subdomain_errors(name):
+        return [FieldError.invalid(path, name, ",".join(texts))]
+    if name.count(".") >= 2:
+        return []
+    detail = "should be a domain with at least three segments separated by dots"
+    return [FieldError.invalid(path, name, detail)]
+
+
+def webhook_url(url: str, path: str) -> list[FieldError]:
+    """`https://host/path`, and nothing more."""
+    try:
+        parts = urlsplit(url)
+    except ValueError as error:
+        return [FieldError.required(path, f"url must be a valid URL: {error}{FORM}")]
+    user, at, host = parts.netloc.rpartition("@")
+    mistakes = (
+        (parts.scheme != "https", parts.scheme, f"'https' is the only allowed URL scheme{FORM}"),
+        (not host, host, f"host must be specified{FORM}"),
+        (bool(at), user, "user information is not permitted in the URL"),
+        (bool(parts.fragment), parts.fragment, "fragments are not permitted in the URL"),
+        (bool(parts.query), parts.query, "query parameters are not permitted in the URL"),
+    )
+    return [
+        FieldError.invalid(path, found, detail) for is_wrong, found, detail in mistakes if is_wrong
+    ]
+
+
+def _service_path(url: str, path: str) -> list[FieldError]:
+    if url == "/":
+        return []
+    details = [] if url.startswith("/") else ["must start with a '/'"]
+    for index, step in enumerate(url[1:].removesuffix("/").split("/")):
+        if not step:
+            details.append(f"segment[{index}] may not be empty")
+        else:
+            details += [f"segment[{index}]: {found}" for found in names.dns_subdomain_errors(step)]
+    return [FieldError.invalid(path, url, detail) for detail in details]
+
+
+def service_port(port: int, path: str) -> list[FieldError]:
+    """Where a Service is reached by the API server."""
+    texts = names.port_number_errors(port)
+    return [FieldError.invalid(path, port, f"port is not valid: {error}") for error in texts]
+
+
+_SERVICE = (
+    required("name"),
+    required("namespace"),
+    value("port", service_port),
+    value("path", _service_path),
+)
+
+
+def _validate_client(hook: Object, path: str) -> list[FieldError]:
+    client, path = hook.get("clientConfig") or {}, f"{path}.clientConfig"
+    url, service = client.get("url"), client.get("service")
+    if (url is None) == (service is None):
+        return [FieldError.required(path, "exactly one of url or service is required")]
+    if url is not None:
+        return webhook_url(url, f"{path}.url")
+    return check(_SERVICE, service, f"{path}.service")
+
+
+def _validate_versions(hook: Object, path: str) -> list[FieldError]:
+    versions, path = hook.get("admissionReviewVersions") or [], f"{path}.admissionReviewVersions"
+    known = ", ".join(REVIEW_VERSIONS)
+    if not versions:
+        return [FieldError.required(path, f"must specify one of {known}")]
+    errors = [
+        FieldError.invalid(f"{path}[{index}]", version, "duplicate version")
+        for index, version in enumerate(versions)
+        if version in versions[:index]
+    ]
+    if not set(versions) & set(REVIEW_VERSIONS):
+        errors.append(FieldError.invalid(path, versions, f"must include at least one of {known}"))
+    return errors
+
+
+class _WebhookStrategy(DeclaredStrategy):
+    allow_unconditional_update = False
+    has_generation = True
+    rules = (
+        each(
+            "webhooks",
+            required("name"),
+            value("name", _hook_name),
+            each("rules", *RULE),
+            maybe_one_of("failurePolicy", "Fail", "Ignore"),
+            maybe_one_of("matchPolicy", "Equivalent", "Exact"),
+            required("sideEffects", f"must specify one of {', '.join(SIDE_EFFECTS)}"),
+            value("sideEffects", choice(*SIDE_EFFECTS)),
+            value(
+                "timeoutSeconds",
+                between(1, 30, "the timeout value must be between 1 and 30 seconds"),
+            ),
+            selector("namespaceSelector"),
+            selector("objectSelector"),
+            maybe_one_of("reinvocationPolicy", "IfNeeded", "Never"),
+            _validate_client,
+            match_conditions(),
+            _validate_versions,
+            values("admissionReviewVersions", text(names.rfc1035_label_errors)),
+        ),
+        unique("webhooks", "name"),
+        value("metadata.name", text(static_name_errors)),
+    )
+
+    def generation_of(self, obj: Object) -> Any:
+        return obj.get("webhooks")
+
+    def default(self, obj: Object) -> None:
+        for hook in items(obj, "webhooks"):
+            default_matching(hook)
+            fill(hook, "failurePolicy", "Fail")
+            fill(hook, "timeoutSeconds", 10)
+            service = value_at(hook, "clientConfig.service")
+            if service is not None:
+                fill(service, "port", 443)
+
+    def warnings(self, obj: Object) -> list[str]:
+        return [
+            f"webhooks[{index}].rules[{place}]: {resource}.{group} is excluded from admission "
+            "webhooks; this rule will have no effect"
+            for index, hook in enumerate(items(obj, "webhooks"))
+            for place, rule in enumerate(items(hook, "rules"))
+            for group in rule.get("apiGroups") or ()
+            for resource in rule.get("resources") or ()
+            if resource in _NEVER_CALLED.get(group, ()) and "*" not in rule["resources"]
+        ]
+
+
+class ValidatingWebhookConfigurationStrategy(_WebhookStrategy):
+    """Satisfies `Strategy`."""
+
+
+class MutatingWebhookConfigurationStrategy(_WebhookStrategy):
+    def default(self, obj: Object) -> None:
+        super().default(obj)
+        for hook in items(obj, "webhooks"):
+            fill(hook, "reinvocationPolicy", "Never")

@@ -1,0 +1,1 @@
+"""What extends the API: custom resources, aggregated servers, storage version migrations."""

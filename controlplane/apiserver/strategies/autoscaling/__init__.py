@@ -1,0 +1,1 @@
+"""HorizontalPodAutoscaler, and the `/scale` subresource."""

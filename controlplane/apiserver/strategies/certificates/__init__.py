@@ -1,0 +1,1 @@
+"""Certificate requests and trust bundles (API group certificates.k8s.io)."""

@@ -1,0 +1,1 @@
+"""Namespaces, nodes, configuration, Events, quotas, and the classes that pods name."""

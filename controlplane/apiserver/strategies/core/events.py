@@ -1,0 +1,85 @@
+"""Event: short-lived records about other objects. Stored as core/v1 has it.
+
+An event with an `eventTime` is one of the newer sort, which says more about its reporter; in
+events.k8s.io/v1 there are no others. Source: kube-apiserver's `ValidateEventCreate`.
+"""
+
+from podling.controlplane.apiserver.strategies.base import BaseStrategy
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    check,
+    immutable,
+    required,
+    same,
+)
+from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
+from podling.kube.objects import meta, names
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+TYPES = ("Normal", "Warning")
+LONGEST = {"reportingInstance": 128, "action": 128, "reason": 128, "message": 1024}
+"""Characters that a newer event may have in a field."""
+OLDER = ("firstTimestamp", "lastTimestamp", "count", "source")
+"""Fields that newer events leave to older ones."""
+FIXED = (
+    "involvedObject", "reason", "message", *OLDER, "type", "eventTime", "action", "related",
+    "reportingComponent", "reportingInstance",
+)  # fmt: skip
+
+
+class EventStrategy(BaseStrategy):
+    allow_create_on_update = True
+
+    def validate(self, obj: Object) -> list[FieldError]:
+        about = (obj.get("involvedObject") or {}).get("namespace") or ""
+        is_newer = bool(obj.get("eventTime"))
+        errors = super().validate(obj)
+        if not _is_at_home(about, meta.namespace(obj), is_newer=is_newer):
+            detail = "does not match event.namespace"
+            errors.append(FieldError.invalid("involvedObject.namespace", about, detail))
+        return errors + (_validate_reporter(obj) if is_newer else [])
+
+
+def _is_at_home(about: str, namespace: str, *, is_newer: bool) -> bool:
+    """Events about what has no namespace are kept in `default`, newer ones in `kube-system` too."""
+    if about:
+        return is_newer or about == namespace
+    return namespace == "default" or (is_newer and namespace == "kube-system")
+
+
+_REPORTER = (
+    required("reportingComponent"),
+    value("reportingComponent", text(names.qualified_name_errors)),
+    *map(required, ("reportingInstance", "action", "reason")),
+)
+
+
+def _validate_reporter(event: Object) -> list[FieldError]:
+    return check(_REPORTER, event, "") + [
+        FieldError.invalid(field, "", f"can have at most {most} characters")
+        for field, most in LONGEST.items()
+        if len(event.get(field) or "") > most
+    ]
+
+
+def validate_new_event(new: Object, old: Object | None) -> list[FieldError]:
+    """What events.k8s.io/v1 demands besides: only the series of an event goes on."""
+    if old is not None:
+        errors = [] if same(new.get("series"), old.get("series")) else _validate_series(new)
+        return errors + immutable(new, old, FIXED)
+    errors = _validate_series(new) + check((required("eventTime"),), new, "")
+    if new.get("type") not in TYPES:
+        detail = f"has invalid value: {new.get('type') or ''}"
+        errors.append(FieldError.invalid("type", "", detail))
+    return errors + [
+        FieldError.invalid(field, "", "needs to be unset") for field in OLDER if new.get(field)
+    ]
+
+
+def _validate_series(event: Object) -> list[FieldError]:
+    series = event.get("series")
+    if series is None:
+        return []
+    few = (series.get("count") or 0) < 2
+    errors = [FieldError.invalid("series.count", "", "should be at least 2")] if few else []
+    return errors + check((required("lastObservedTime"),), series, "series")

@@ -1,0 +1,1 @@
+"""Dynamic resource allocation: devices and their claims (API group resource.k8s.io)."""

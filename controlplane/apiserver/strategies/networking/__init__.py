@@ -1,0 +1,1 @@
+"""Services and their endpoints, Ingresses, network policies, address ranges."""

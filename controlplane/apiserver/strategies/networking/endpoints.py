@@ -1,0 +1,90 @@
+"""Endpoints (core/v1), which EndpointSlices have replaced."""
+
+from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
+from podling.controlplane.apiserver.strategies.filling import fill_zero, items
+from podling.controlplane.apiserver.strategies.validation import ip_validation
+from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, each, one_of
+from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
+from podling.controlplane.apiserver.strategies.validation.values_validation import port_number
+from podling.kube.kinds import Kind
+from podling.kube.objects import names
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+
+class EndpointsStrategy(DeclaredStrategy):
+    """`allow_loopback`: pods have loopback addresses, as they do in the loopback network."""
+
+    allow_create_on_update = True
+
+    def __init__(self, kind: Kind, *, allow_loopback: bool) -> None:
+        super().__init__(kind)
+        self._allow_loopback = allow_loopback
+        self._addresses: tuple[Rule, ...] = (
+            self._validate_ip,
+            value("hostname", text(names.dns_label_errors)),
+            value("nodeName", text(names.dns_subdomain_errors)),
+        )
+
+    def default(self, obj: Object) -> None:
+        for subset in items(obj, "subsets"):
+            for port in items(subset, "ports"):
+                fill_zero(port, "protocol", "TCP")
+
+    def validate(self, obj: Object) -> list[FieldError]:
+        return [*super().validate(obj), *check((each("subsets", self._validate_subset),), obj, "")]
+
+    def _validate_subset(self, subset: Object, path: str) -> list[FieldError]:
+        errors: list[FieldError] = []
+        if not subset.get("addresses") and not subset.get("notReadyAddresses"):
+            detail = "must specify `addresses` or `notReadyAddresses`"
+            errors.append(FieldError.required(path, detail))
+        rules = (
+            each("addresses", *self._addresses),
+            each("notReadyAddresses", *self._addresses),
+            each(
+                "ports",
+                _named if len(subset.get("ports") or ()) > 1 else _unnamed,
+                value("name", text(names.dns_label_errors)),
+                one_of("protocol", "SCTP", "TCP", "UDP"),
+                value("appProtocol", text(names.qualified_name_errors)),
+            ),
+        )
+        return errors + check(rules, subset, path)
+
+    def _validate_ip(self, address: Object, path: str) -> list[FieldError]:
+        value_, path = address.get("ip") or "", f"{path}.ip"
+        found = ip_validation.parse_address(value_)
+        if found is None:
+            return ip_validation.address(value_, path)
+        details = []
+        if found.is_unspecified:
+            details.append(f"may not be unspecified ({value_})")
+        if found.is_loopback and not self._allow_loopback:
+            details.append("may not be in the loopback range (127.0.0.0/8, ::1/128)")
+        if found.is_link_local:
+            details.append("may not be in the link-local range (169.254.0.0/16, fe80::/10)")
+        return ip_validation.address(value_, path) + [
+            FieldError.invalid(path, value_, detail) for detail in details
+        ]
+
+    def warnings(self, obj: Object) -> list[str]:
+        return [
+            warning
+            for index, subset in enumerate(items(obj, "subsets"))
+            for field in ("addresses", "notReadyAddresses")
+            for place, address in enumerate(items(subset, field))
+            for warning in ip_validation.address_warnings(
+                address.get("ip") or "", f"subsets[{index}].{field}[{place}].ip"
+            )
+        ]
+
+
+def _unnamed(port: Object, path: str) -> list[FieldError]:
+    return port_number(port.get("port") or 0, f"{path}.port")
+
+
+def _named(port: Object, path: str) -> list[FieldError]:
+    """Each of several ports needs a name."""
+    missing = [] if port.get("name") else [FieldError.required(f"{path}.name")]
+    return missing + _unnamed(port, path)

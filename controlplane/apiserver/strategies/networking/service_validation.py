@@ -1,0 +1,248 @@
+"""Validation of a Service. Source: kube-apiserver's `ValidateService`, texts included."""
+
+import contextlib
+from ipaddress import ip_address, ip_network
+
+from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
+    IMMUTABLE,
+    validate_labels,
+)
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    check,
+    each,
+    matches,
+    maybe_one_of,
+    value_at,
+)
+from podling.controlplane.apiserver.strategies.validation.value_rules import unique
+from podling.controlplane.apiserver.strategies.validation.values_validation import PROTOCOLS
+from podling.kube.objects import names
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+EXTERNAL_NAME, NODE_PORT, LOAD_BALANCER = "ExternalName", "NodePort", "LoadBalancer"
+TYPES = ("ClusterIP", EXTERNAL_NAME, LOAD_BALANCER, NODE_PORT)
+HEADLESS = "None"
+TRAFFIC_POLICIES = ("Cluster", "Local")
+MAX_AFFINITY_SECONDS = 86400
+HEALTH_CHECK_PORT = "healthCheckNodePort"
+BALANCER_FIELDS = ("allocateLoadBalancerNodePorts", "loadBalancerClass", "loadBalancerSourceRanges")
+_RULES = (
+    unique("ipFamilies"),
+    maybe_one_of("trafficDistribution", "PreferClose", "PreferSameNode", "PreferSameZone"),
+    matches("loadBalancerClass", names.qualified_name_errors),
+    each("ports", matches("appProtocol", names.qualified_name_errors)),
+)
+
+
+def is_externally_accessible(spec: Object) -> bool:
+    kind = spec.get("type")
+    return kind in (NODE_PORT, LOAD_BALANCER) or (
+        kind == "ClusterIP" and bool(spec.get("externalIPs"))
+    )
+
+
+def needs_health_check(spec: Object) -> bool:
+    return spec.get("type") == LOAD_BALANCER and spec.get("externalTrafficPolicy") == "Local"
+
+
+def validate_service_spec(spec: Object) -> list[FieldError]:
+    kind, headless = spec.get("type"), spec.get("clusterIP") == HEADLESS
+    errors = values_validation.one_of(spec, "type", TYPES, "spec")
+    if not spec.get("ports") and not headless and kind != EXTERNAL_NAME:
+        errors.append(FieldError.required("spec.ports"))
+    if kind == EXTERNAL_NAME:
+        errors += _validate_external_name(spec)
+    elif kind in (NODE_PORT, LOAD_BALANCER) and headless:
+        text = f"may not be set to 'None' for {kind} services"
+        errors.append(FieldError.invalid("spec.clusterIPs[0]", HEADLESS, text))
+    errors += check(_RULES, spec, "spec")
+    errors += _validate_addresses(spec)
+    errors += _validate_families(spec)
+    errors += _validate_load_balancer(spec)
+    errors += _validate_affinity(spec)
+    errors += _validate_ports(spec)
+    errors += validate_labels(spec.get("selector") or {}, "spec.selector")
+    for field in ("internalTrafficPolicy", "externalTrafficPolicy"):
+        errors += values_validation.maybe_one_of(spec, field, TRAFFIC_POLICIES, "spec")
+    if spec.get("externalTrafficPolicy") and not is_externally_accessible(spec):
+        text = "may only be set for externally-accessible services"
+        value = spec["externalTrafficPolicy"]
+        errors.append(FieldError.invalid("spec.externalTrafficPolicy", value, text))
+    return errors
+
+
+def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
+    """The first cluster address, once given, stays; so does the class of a load balancer."""
+    name = new.get("loadBalancerClass")
+    if new.get("type") == old.get("type") == LOAD_BALANCER and name != old.get("loadBalancerClass"):
+        return [FieldError.invalid("spec.loadBalancerClass", name, "may not change once set")]
+    port = old.get(HEALTH_CHECK_PORT)
+    if port and needs_health_check(new) and new.get(HEALTH_CHECK_PORT) != port:
+        return [FieldError.forbidden(f"spec.{HEALTH_CHECK_PORT}", IMMUTABLE)]
+    if EXTERNAL_NAME in (new.get("type"), old.get("type")):
+        return []
+    before, after = old.get("clusterIPs") or [], new.get("clusterIPs") or []
+    if not before or before[:1] == after[:1]:
+        return []
+    if not after:
+        text = "primary clusterIP can not be unset"
+        return [FieldError.invalid("spec.clusterIPs[0]", after, text)]
+    return [FieldError.invalid("spec.clusterIPs[0]", after, "may not change once set")]
+
+
+def validate_service_status(service: Object) -> list[FieldError]:
+    """The addresses of a load balancer."""
+    path = "status.loadBalancer.ingress"
+    if value_at(service, path) and value_at(service, "spec.type") != LOAD_BALANCER:
+        return [FieldError.forbidden(path, "may only be used when `spec.type` is 'LoadBalancer'")]
+    return each(path, _validate_ingress)(service, "")
+
+
+def _validate_ingress(ingress: Object, path: str) -> list[FieldError]:
+    errors = check(
+        (maybe_one_of("ipMode", "Proxy", "VIP"), matches("hostname", names.dns_subdomain_errors)),
+        ingress,
+        path,
+    )
+    if ingress.get("ip"):
+        errors += ip_validation.address(ingress["ip"], f"{path}.ip")
+    elif ingress.get("ipMode"):
+        text = "may not be specified when `ip` is not set"
+        errors.append(FieldError.forbidden(f"{path}.ipMode", text))
+    if ip_validation.parse_address(ingress.get("hostname") or ""):
+        text = "must be a DNS name, not an IP address"
+        errors.append(FieldError.invalid(f"{path}.hostname", ingress["hostname"], text))
+    return errors
+
+
+def _validate_families(spec: Object) -> list[FieldError]:
+    path, addresses = "spec.clusterIPs", spec.get("clusterIPs") or []
+    if HEADLESS in addresses:
+        text = "'None' must be the first and only value"
+        return [FieldError.invalid(path, addresses, text)] if len(addresses) > 1 else []
+    found = ["IPv6" if ":" in address else "IPv4" for address in addresses]
+    if len(found) > len(set(found)):
+        text = "may specify no more than one IP for each IP family"
+        return [FieldError.invalid(path, addresses, text)]
+    text = "expected an {} value as indicated by `ipFamilies[{}]`"
+    return [
+        FieldError.invalid(f"{path}[{index}]", addresses[index], text.format(family, index))
+        for index, family in enumerate((spec.get("ipFamilies") or [])[: len(found)])
+        if family != found[index]
+    ]
+
+
+def _validate_external_name(spec: Object) -> list[FieldError]:
+    errors = []
+    for field in ("clusterIP", "clusterIPs"):
+        if spec.get(field):
+            text = "may not be set for ExternalName services"
+            errors.append(FieldError.forbidden(f"spec.{field}", text))
+    name = (spec.get("externalName") or "").rstrip(".")
+    if not name:
+        errors.append(FieldError.required("spec.externalName"))
+    else:
+        texts = names.dns_subdomain_errors(name)
+        errors += [FieldError.invalid("spec.externalName", name, text) for text in texts]
+    return errors
+
+
+def _validate_addresses(spec: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    addresses = spec.get("clusterIPs") or []
+    for index, address in enumerate(addresses):
+        if address != HEADLESS:
+            errors += ip_validation.address(address, f"spec.clusterIPs[{index}]")
+    if addresses and spec.get("clusterIP") and addresses[0] != spec["clusterIP"]:
+        text = "first value must match `clusterIP`"
+        errors.append(FieldError.invalid("spec.clusterIPs", addresses, text))
+    for index, address in enumerate(spec.get("externalIPs") or ()):
+        path = f"spec.externalIPs[{index}]"
+        errors += ip_validation.address(address, path)
+        with contextlib.suppress(ValueError):
+            if ip_address(address).is_unspecified:
+                errors.append(
+                    FieldError.invalid(path, address, f"may not be unspecified ({address})")
+                )
+            elif ip_address(address).is_loopback:
+                text = "may not be in the loopback range (127.0.0.0/8, ::1/128)"
+                errors.append(FieldError.invalid(path, address, text))
+    return errors
+
+
+def _validate_load_balancer(spec: Object) -> list[FieldError]:
+    errors = [
+        FieldError.forbidden(f"spec.{field}", "may only be used when `type` is 'LoadBalancer'")
+        for field in BALANCER_FIELDS
+        if spec.get(field) not in (None, []) and spec.get("type") != LOAD_BALANCER
+    ]
+    if spec.get(HEALTH_CHECK_PORT) and not needs_health_check(spec):
+        text = (
+            "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
+        )
+        errors.append(
+            FieldError.invalid(f"spec.{HEALTH_CHECK_PORT}", spec[HEALTH_CHECK_PORT], text)
+        )
+    for index, cidr in enumerate(spec.get("loadBalancerSourceRanges") or ()):
+        try:
+            ip_network(cidr.strip(), strict=False)
+        except ValueError:
+            text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+            errors.append(FieldError.invalid(f"spec.LoadBalancerSourceRanges[{index}]", cidr, text))
+    return errors
+
+
+def _validate_affinity(spec: Object) -> list[FieldError]:
+    choices = ("ClientIP", "None")
+    errors = values_validation.one_of(spec, "sessionAffinity", choices, "spec")
+    client = (spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}
+    seconds = client.get("timeoutSeconds")
+    if seconds is not None and not 0 < seconds <= MAX_AFFINITY_SECONDS:
+        path = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
+        text = f"must be greater than 0 and less than {MAX_AFFINITY_SECONDS}"
+        errors.append(FieldError.invalid(path, seconds, text))
+    return errors
+
+
+def _validate_ports(spec: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    ports = spec.get("ports") or ()
+    seen_names: set[str] = set()
+    seen_ports: set[tuple[str, int]] = set()
+    seen_node_ports: set[tuple[str, int]] = set()
+    for index, port in enumerate(ports):
+        path = f"spec.ports[{index}]"
+        errors += _validate_port(port, path, named=len(ports) > 1)
+        name, number = port.get("name") or "", port.get("port") or 0
+        if name and name in seen_names:
+            errors.append(FieldError.duplicate(f"{path}.name", name))
+        seen_names.add(name)
+        key = port.get("protocol") or "", number
+        if key in seen_ports:
+            errors.append(FieldError.duplicate(path, {"protocol": key[0], "port": number}))
+        seen_ports.add(key)
+        if node_port := port.get("nodePort"):
+            if (key[0], node_port) in seen_node_ports:
+                errors.append(FieldError.duplicate(f"{path}.nodePort", node_port))
+            seen_node_ports.add((key[0], node_port))
+        if port.get("nodePort") and spec.get("type") not in (NODE_PORT, LOAD_BALANCER):
+            text = f"may not be used when `type` is '{spec.get('type')}'"
+            errors.append(FieldError.forbidden(f"{path}.nodePort", text))
+    return errors
+
+
+def _validate_port(port: Object, path: str, *, named: bool) -> list[FieldError]:
+    errors: list[FieldError] = []
+    name = port.get("name") or ""
+    if name:
+        errors += values_validation.dns_label(name, f"{path}.name")
+    elif named:
+        errors.append(FieldError.required(f"{path}.name"))
+    errors += values_validation.port_number(port.get("port") or 0, f"{path}.port")
+    errors += values_validation.one_of(port, "protocol", PROTOCOLS, path)
+    errors += values_validation.port_number_or_name(port.get("targetPort"), f"{path}.targetPort")
+    if node_port := port.get("nodePort"):
+        errors += values_validation.port_number(node_port, f"{path}.nodePort")
+    return errors

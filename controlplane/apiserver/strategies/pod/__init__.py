@@ -1,0 +1,1 @@
+"""Pod, and the pod template of workloads: defaults, validation, warnings, subresources."""

@@ -1,0 +1,54 @@
+"""Annotations of a pod that the cluster acts on.
+
+Source: kube-apiserver's `ValidatePodSpecificAnnotations`, texts included.
+"""
+
+import re
+
+from podling.controlplane.apiserver.strategies.filling import items
+from podling.controlplane.apiserver.strategies.pod.pod_defaults import CONTAINER_LISTS
+from podling.controlplane.apiserver.strategies.pod.security_annotations import (
+    APP_ARMOR,
+    validate_profile_annotation,
+)
+from podling.kube.objects import meta
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import MIRROR, Object
+
+DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
+_INTEGER = re.compile(r"0|-?[1-9][0-9]{0,9}")
+
+
+def validate_pod_annotations(pod: Object, path: str) -> list[FieldError]:
+    """Of a pod or a template, whose annotations are at `path`."""
+    annotations, spec = meta.annotations(pod), pod.get("spec") or {}
+    if not annotations:
+        return []
+    containers = {each.get("name") for field in CONTAINER_LISTS for each in items(spec, field)}
+    errors = []
+    for key, value in annotations.items():
+        if key == MIRROR and not spec.get("nodeName"):
+            text = "must set spec.nodeName if mirror pod annotation is set"
+            errors.append(FieldError.invalid(f"{path}[{key}]", value, text))
+        elif key == DELETION_COST and not _is_int32(value):
+            errors.append(FieldError.invalid(f"{path}[{key}]", value, "must be a 32bit integer"))
+        elif key.startswith(APP_ARMOR) and (name := key.removeprefix(APP_ARMOR)) not in containers:
+            errors.append(FieldError.invalid(f"{path}[{key}]", name, "container not found"))
+        errors += validate_profile_annotation(key, value, path)
+    return errors
+
+
+def validate_pod_annotation_update(new: Object, old: Object) -> list[FieldError]:
+    """The annotations that are fixed when a pod is created."""
+    before, errors = meta.annotations(old), []
+    for key in sorted({key for key, _ in meta.annotations(new).items() ^ before.items()}):
+        if key == MIRROR or key.startswith(APP_ARMOR):
+            verb = "remove or update" if key in before else "add"
+            what = "mirror pod annotation" if key == MIRROR else "AppArmor annotations"
+            path = f"metadata.annotations[{key}]"
+            errors.append(FieldError.forbidden(path, f"may not {verb} {what}"))
+    return errors
+
+
+def _is_int32(text: str) -> bool:
+    return bool(_INTEGER.fullmatch(text)) and -(2**31) <= int(text) < 2**31

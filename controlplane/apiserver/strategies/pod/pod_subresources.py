@@ -1,0 +1,168 @@
+"""The parts of a pod that a write changes through a path of their own: debugging and resizing.
+
+Everything else of the pod stays what it was. Source: kube-apiserver's
+`ValidatePodEphemeralContainersUpdate` and `ValidatePodResize`, texts included.
+"""
+
+import copy
+
+from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_level_resources
+from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_spec
+from podling.controlplane.apiserver.strategies.strategy import Part
+from podling.controlplane.apiserver.strategies.validation.rules import same
+from podling.kube.objects import meta
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import MIRROR, Object
+from podling.kube.objects.qos import qos_class
+
+_RESIZED = ("cpu", "memory")
+_LISTS = ("containers", "initContainers")
+
+
+def prepare_debugging(new: Object, old: Object) -> None:
+    """Keep the ephemeral containers of the new pod."""
+    added = (new.get("spec") or {}).get("ephemeralContainers")
+    spec = {**old["spec"], "ephemeralContainers": added}
+    _become(new, old, {name: value for name, value in spec.items() if value is not None})
+
+
+def prepare_resize(new: Object, old: Object) -> None:
+    """Keep the resources of the new pod and of its containers, if these are the same."""
+    given, spec = new.get("spec") or {}, copy.deepcopy(old["spec"])
+    if _order_errors(given, spec):
+        return  # is refused
+    for field in _LISTS:
+        for container, wanted in zip(spec.get(field) or (), given.get(field) or (), strict=True):
+            for part in ("resources", "resizePolicy"):
+                _take(container, wanted, part)
+    _take(spec, given, "resources")
+    default_pod_level_resources(spec)
+    _become(new, old, spec)
+
+
+def _take(holder: Object, other: Object, field: str) -> None:
+    holder.pop(field, None)
+    if field in other:
+        holder[field] = other[field]
+
+
+def _become(new: Object, old: Object, spec: Object) -> None:
+    """Make the new pod the old one, but for its spec."""
+    metadata = dict(old["metadata"])
+    metadata["generation"] = meta.generation(old) + (spec != old["spec"])
+    new.clear()
+    new.update({**old, "metadata": metadata, "spec": spec})
+
+
+def validate_debugging(new: Object, old: Object) -> list[FieldError]:
+    """Ephemeral containers come, and stay as they are."""
+    if MIRROR in meta.annotations(old):
+        return [FieldError.forbidden("", "static pods do not support ephemeral containers")]
+    path, errors = "spec.ephemeralContainers", validate_pod_spec(new["spec"], "spec", is_pod=True)
+    now = {each.get("name"): each for each in new["spec"].get("ephemeralContainers") or ()}
+    for before in old["spec"].get("ephemeralContainers") or ():
+        name = before.get("name")
+        if name not in now:
+            text = f'existing ephemeral containers "{name}" may not be removed\n'
+            errors.append(FieldError.forbidden(path, text))
+        elif not same(now[name], before):
+            text = f'existing ephemeral containers "{name}" may not be changed\n'
+            errors.append(FieldError.forbidden(path, text))
+    return errors
+
+
+def validate_resize(new: Object, old: Object) -> list[FieldError]:
+    """Amounts of processor and memory change, as far as the pod's node can follow."""
+    if MIRROR in meta.annotations(old):
+        return [FieldError.forbidden("", "static pods cannot be resized")]
+    spec, before = new["spec"], old["spec"]
+    if (before.get("os") or {}).get("name") == "windows":
+        return [FieldError.forbidden("", "windows pods cannot be resized")]
+    errors = validate_pod_spec(spec, "spec", is_pod=True)
+    if qos_class(spec) != qos_class(before):
+        text = "Pod QOS Class may not change as a result of resizing"
+        errors.append(FieldError.invalid("spec", (old.get("status") or {}).get("qosClass"), text))
+    if not _can_follow(old):
+        text = "Pod running on node without support for resize"
+        errors.append(FieldError.forbidden("spec", text))
+    if order := _order_errors(spec, before):
+        return errors + order
+    return errors + _resource_errors(spec, before)
+
+
+def _can_follow(pod: Object) -> bool:
+    """A node that can resize reports the resources of its running containers."""
+    for status in (pod.get("status") or {}).get("containerStatuses") or ():
+        if (status.get("state") or {}).get("running") is not None:
+            return status.get("resources") is not None
+    return True
+
+
+def _order_errors(spec: Object, before: Object) -> list[FieldError]:
+    errors = []
+    for field in _LISTS:
+        now = [each.get("name") for each in spec.get(field) or ()]
+        then = [each.get("name") for each in before.get(field) or ()]
+        if len(now) != len(then):
+            text = f"{field} may not be added or removed on resize"
+            errors.append(FieldError.forbidden(f"spec.{field}", text))
+            continue
+        text = f"{field} may not be renamed or reordered on resize"
+        errors += [
+            FieldError.forbidden(f"spec.{field}[{index}].name", text)
+            for index, name in enumerate(now)
+            if name != then[index]
+        ]
+    return errors
+
+
+def _resource_errors(spec: Object, before: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    for field in _LISTS:
+        pairs = zip(spec.get(field) or (), before.get(field) or (), strict=True)
+        for index, (container, old) in enumerate(pairs):
+            now, then = container.get("resources") or {}, old.get("resources") or {}
+            path = f"spec.{field}[{index}]"
+            if field == "initContainers" and old.get("restartPolicy") != "Always":
+                if not same(container, old):
+                    text = "resources for non-sidecar init containers are immutable"
+                    errors.append(FieldError.forbidden("spec", text))
+                continue
+            errors += _removed(now, then, f"{path}.resources", "resource")
+            if not same(_rest(now), _rest(then)):
+                where, text = "spec", "only cpu and memory resources are mutable"
+                if field == "initContainers":
+                    where = path
+                    text = (
+                        "only cpu and memory resources for init or sidecar containers are mutable"
+                    )
+                errors.append(FieldError.forbidden(where, text))
+    now, then = spec.get("resources") or {}, before.get("resources") or {}
+    errors += _removed(now, then, "spec.resources", "pod-level resource")
+    if not same(_rest(now), _rest(then)):
+        text = "only cpu and memory resources are mutable at pod-level"
+        errors.append(FieldError.forbidden("spec", text))
+    return errors
+
+
+def _removed(now: Object, then: Object, path: str, word: str) -> list[FieldError]:
+    return [
+        FieldError.forbidden(f"{path}.{part}", f"{word} {part} cannot be removed")
+        for part in ("requests", "limits")
+        if set(then.get(part) or ()) - set(now.get(part) or ())
+    ]
+
+
+def _rest(resources: Object) -> Object:
+    """What of them a resize leaves alone."""
+    rest = {"claims": resources.get("claims")}
+    for part in ("requests", "limits"):
+        amounts = resources.get(part) or {}
+        rest[part] = {name: each for name, each in amounts.items() if name not in _RESIZED}
+    return rest
+
+
+POD_PARTS = {
+    "ephemeralcontainers": Part(prepare_debugging, validate_debugging),
+    "resize": Part(prepare_resize, validate_resize),
+}

@@ -1,0 +1,136 @@
+"""What may change in a pod that exists: images, deadline, more tolerations, scheduling gates.
+
+The check compares the new spec with the old one after undoing in the new whatever is allowed;
+any difference left is refused. Source: kube-apiserver's `ValidatePodUpdate`.
+"""
+
+from podling.controlplane.apiserver.strategies.pod.pod_validation import MAX_DEADLINE
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+_IMMUTABLE = (
+    "pod updates may not change fields other than `spec.containers[*].image`,"
+    "`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` "
+    "(only additions to existing tolerations),`spec.terminationGracePeriodSeconds` "
+    "(allow it to be set to 1 if it was previously negative)"
+)
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_TOLERATION = "existing toleration can not be modified except its tolerationSeconds"
+
+
+def validate_pod_spec_update(new: Object, old: Object) -> list[FieldError]:
+    """`new` and `old` are pod specs."""
+    errors: list[FieldError] = []
+    for field, word in (("containers", "containers"), ("initContainers", "init containers")):
+        if len(new.get(field) or ()) != len(old.get(field) or ()):
+            text = f"pod updates may not add or remove {word}"
+            errors.append(FieldError.forbidden(f"spec.{field}", text))
+    if errors:
+        return errors
+    errors += _validate_deadline(new, old)
+    errors += _validate_tolerations(new, old)
+    errors += _validate_gates(new, old)
+    if old.get("schedulingGates"):
+        errors += _validate_placement(new, old)
+    changed = sorted(
+        field
+        for field in {**new, **old}
+        if _without_allowed(new, old, field) != (old.get(field) or None)
+    )
+    if changed:
+        listed = ", ".join(f"spec.{field}" for field in changed)
+        errors.append(FieldError.forbidden("spec", f"{_IMMUTABLE}\nchanged: {listed}"))
+    return errors
+
+
+def _without_allowed(new: Object, old: Object, field: str) -> object:
+    """The value of a field of the new spec, with what may change as it was."""
+    value = new.get(field) or None
+    if field in ("activeDeadlineSeconds", "tolerations", "schedulingGates"):
+        return old.get(field) or None  # checked on their own
+    if old.get("schedulingGates"):
+        if field == "nodeSelector":
+            return old.get(field) or None
+        if field == "affinity":
+            nodes = {k: v for k, v in (old.get(field) or {}).items() if k == "nodeAffinity"}
+            return {k: v for k, v in (value or {}).items() if k != "nodeAffinity"} | nodes or None
+    if field in ("containers", "initContainers") and value is not None:
+        pairs = zip(value, old.get(field) or (), strict=True)
+        return [container | {"image": before.get("image")} for container, before in pairs]
+    if field == "terminationGracePeriodSeconds" and value == 1 and (old.get(field) or 0) < 0:
+        return old[field]
+    return value
+
+
+def _validate_gates(new: Object, old: Object) -> list[FieldError]:
+    """Gates may be taken away but not added."""
+    before = {gate["name"] for gate in old.get("schedulingGates") or ()}
+    text = "only deletion is allowed, but found new scheduling gate '{}'"
+    return [
+        FieldError.forbidden(f"spec.schedulingGates[{index}].name", text.format(gate["name"]))
+        for index, gate in enumerate(new.get("schedulingGates") or ())
+        if gate["name"] not in before
+    ]
+
+
+def _validate_placement(new: Object, old: Object) -> list[FieldError]:
+    """The scheduling constraints of a gated pod may be tightened."""
+    selector, before = new.get("nodeSelector") or {}, old.get("nodeSelector") or {}
+    errors = []
+    if not before.items() <= selector.items():
+        text = "only additions to spec.nodeSelector are allowed (no mutations or deletions)"
+        errors.append(FieldError.invalid("spec.nodeSelector", selector, text))
+    now, then = _required_terms(new), _required_terms(old)
+    path = f"spec.affinity.nodeAffinity.{_REQUIRED}.nodeSelectorTerms"
+    if then and len(now) != len(then):
+        text = "no additions/deletions to non-empty NodeSelectorTerms list are allowed"
+        return [*errors, FieldError.invalid(path, now, text)]
+    text = "only additions are allowed (no mutations or deletions)"
+    return errors + [
+        FieldError.invalid(f"{path}[{index}]", now[index], text)
+        for index, term in enumerate(then)
+        if not _adds_only(now[index], term)
+    ]
+
+
+def _required_terms(spec: Object) -> list[Object]:
+    return value_at(spec, f"affinity.nodeAffinity.{_REQUIRED}.nodeSelectorTerms") or []
+
+
+def _adds_only(new: Object, old: Object) -> bool:
+    """An empty term matches nothing, and so may not come to match something."""
+    if not any(old.values()):
+        return not any(new.values())
+    return all(
+        (new.get(field) or [])[: len(old.get(field) or ())] == (old.get(field) or [])
+        for field in ("matchExpressions", "matchFields")
+    )
+
+
+def _validate_deadline(new: Object, old: Object) -> list[FieldError]:
+    """It may be set, and shortened."""
+    path = "spec.activeDeadlineSeconds"
+    deadline, before = new.get("activeDeadlineSeconds"), old.get("activeDeadlineSeconds")
+    if deadline is None:
+        if before is None:
+            return []
+        text = "must not update from a positive integer to nil value"
+        return [FieldError.invalid(path, deadline, text)]
+    if not 1 <= deadline <= MAX_DEADLINE:
+        return []  # reported by the validation of the spec
+    if before is not None and deadline > before:
+        text = "must be less than or equal to previous value"
+        return [FieldError.invalid(path, deadline, text)]
+    return []
+
+
+def _validate_tolerations(new: Object, old: Object) -> list[FieldError]:
+    now = [_without_seconds(toleration) for toleration in new.get("tolerations") or ()]
+    if all(_without_seconds(toleration) in now for toleration in old.get("tolerations") or ()):
+        return []
+    return [FieldError.forbidden("spec.tolerations", _TOLERATION)]
+
+
+def _without_seconds(toleration: Object) -> Object:
+    return {field: value for field, value in toleration.items() if field != "tolerationSeconds"}

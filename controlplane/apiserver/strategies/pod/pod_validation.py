@@ -1,0 +1,201 @@
+"""Validation of a pod spec, in a Pod and in a template."""
+
+from podling.controlplane.apiserver.strategies.pod.container_validation import (
+    PodContext,
+    validate_containers,
+)
+from podling.controlplane.apiserver.strategies.pod.pod_annotation_validation import (
+    validate_pod_annotations,
+)
+from podling.controlplane.apiserver.strategies.pod.pod_network_validation import validate_network
+from podling.controlplane.apiserver.strategies.pod.pod_os_validation import validate_system
+from podling.controlplane.apiserver.strategies.pod.security_annotations import (
+    validate_profiles_match,
+)
+from podling.controlplane.apiserver.strategies.pod.security_validation import validate_pod_security
+from podling.controlplane.apiserver.strategies.pod.volume_validation import validate_volumes
+from podling.controlplane.apiserver.strategies.pod.windows_validation import (
+    validate_windows_options,
+)
+from podling.controlplane.apiserver.strategies.validation import values_validation
+from podling.controlplane.apiserver.strategies.validation.affinity_validation import (
+    validate_affinity,
+    validate_spreading,
+)
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
+    validate_labels,
+    validate_template_metadata,
+)
+from podling.controlplane.apiserver.strategies.validation.resource_validation import (
+    container_resource,
+    validate_amounts,
+    validate_pod_level_resources,
+)
+from podling.controlplane.apiserver.strategies.validation.rules import check, maybe_one_of
+from podling.kube.objects import names
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+RESTART_POLICIES = ("Always", "Never", "OnFailure")
+DNS_POLICIES = ("ClusterFirst", "ClusterFirstWithHostNet", "Default", "None")
+TAINT_EFFECTS = ("NoExecute", "NoSchedule", "PreferNoSchedule")
+TOLERATION_OPERATORS = ("Equal", "Exists")
+
+MAX_DEADLINE = 2**31 - 1
+_CLAIM_SOURCES = ("resourceClaimName", "resourceClaimTemplateName")
+_SUBDOMAINS = ("serviceAccountName", "nodeName", "priorityClassName", "runtimeClassName")
+_DEADLINE_TEXT = f"must be between 1 and {MAX_DEADLINE}, inclusive"
+
+
+def validate_pod_template(template: Object, path: str) -> list[FieldError]:
+    """A PodTemplateSpec."""
+    spec = template.get("spec") or {}
+    errors = validate_template_metadata(template, path)
+    errors += validate_pod_annotations(template, f"{path}.annotations")
+    errors += validate_pod_spec(spec, f"{path}.spec", is_pod=False)
+    errors += validate_profiles_match(template, f"{path}.spec")
+    if spec.get("ephemeralContainers"):
+        text = "ephemeral containers not allowed in pod template"
+        errors.append(FieldError.forbidden(f"{path}.spec.ephemeralContainers", text))
+    return errors
+
+
+def validate_pod_spec(spec: Object, path: str, *, is_pod: bool) -> list[FieldError]:
+    context = PodContext.of(spec, is_pod=is_pod)
+    errors = validate_volumes(spec, path)
+    errors += _validate_claims(spec, path)
+    errors += validate_containers(path, context)
+    errors += _validate_resources(spec, path)
+    errors += validate_network(spec, path, is_pod=is_pod)
+    for field, choices in (("restartPolicy", RESTART_POLICIES), ("dnsPolicy", DNS_POLICIES)):
+        errors += values_validation.one_of(spec, field, choices, path)
+    errors += validate_labels(spec.get("nodeSelector") or {}, f"{path}.nodeSelector")
+    errors += values_validation.not_negative(spec, "terminationGracePeriodSeconds", path)
+    errors += validate_tolerations(spec, path)
+    errors += _validate_names(spec, path)
+    errors += validate_affinity(spec.get("affinity") or {}, f"{path}.affinity")
+    constraints = spec.get("topologySpreadConstraints") or ()
+    errors += validate_spreading(constraints, f"{path}.topologySpreadConstraints")
+    deadline = spec.get("activeDeadlineSeconds")
+    if deadline is not None and not 1 <= deadline <= MAX_DEADLINE:
+        where = f"{path}.activeDeadlineSeconds"
+        errors.append(FieldError.invalid(where, deadline, _DEADLINE_TEXT))
+    errors += validate_pod_security(spec, path)
+    errors += check(_RULES, spec, path)
+    return errors + validate_system(spec, path)
+
+
+def _validate_claims(spec: Object, path: str) -> list[FieldError]:
+    """The pod's resource claims."""
+    errors: list[FieldError] = []
+    seen: set[str] = set()
+    for index, claim in enumerate(spec.get("resourceClaims") or ()):
+        where, name = f"{path}.resourceClaims[{index}]", claim.get("name") or ""
+        if name in seen and name:
+            errors.append(FieldError.duplicate(f"{where}.name", name))
+        else:
+            errors += values_validation.required_dns_label(name, f"{where}.name")
+        seen.add(name)
+        given = [field for field in _CLAIM_SOURCES if claim.get(field) is not None]
+        if len(given) > 1:
+            text = (
+                "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
+            )
+            errors.append(FieldError.invalid(where, claim, text))
+        elif not given:
+            text = "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
+            errors.append(FieldError.invalid(where, claim, text))
+        errors += [
+            FieldError.invalid(f"{where}.{field}", claim[field], text)
+            for field in given
+            for text in names.dns_subdomain_errors(claim[field])
+        ]
+    return errors
+
+
+def _validate_resources(spec: Object, path: str) -> list[FieldError]:
+    """Resources of the pod as a whole, and those that its runtime takes for itself."""
+    resources, errors = spec.get("resources") or {}, []
+    if resources.get("claims") is not None:
+        text = "claims may not be set for Resources at pod-level"
+        errors.append(FieldError.forbidden(f"{path}.resources.claims", text))
+    if resources:
+        errors += validate_pod_level_resources(spec, f"{path}.resources")
+    errors += validate_amounts(spec.get("overhead") or {}, f"{path}.overhead", container_resource)
+    return errors
+
+
+def _gates(spec: Object, path: str) -> list[FieldError]:
+    """Conditions that others set: of being ready, and of being scheduled."""
+    errors = []
+    for index, gate in enumerate(spec.get("readinessGates") or ()):
+        kind = gate.get("conditionType") or ""
+        where = f"{path}.readinessGates[{index}].conditionType"
+        errors += [
+            FieldError.invalid(where, kind, text) for text in names.qualified_name_errors(kind)
+        ]
+    seen: set[str] = set()
+    for index, gate in enumerate(spec.get("schedulingGates") or ()):
+        name, where = gate.get("name") or "", f"{path}.schedulingGates[{index}]"
+        errors += [
+            FieldError.invalid(where, name, text) for text in names.qualified_name_errors(name)
+        ]
+        if name in seen:
+            errors.append(FieldError.duplicate(where, name))
+        seen.add(name)
+    return errors
+
+
+_RULES = (
+    _gates,
+    validate_windows_options,
+    maybe_one_of("preemptionPolicy", "Never", "PreemptLowerPriority"),
+)
+
+
+def _validate_names(spec: Object, path: str) -> list[FieldError]:
+    """Names of other objects, and those that become DNS labels."""
+    errors = []
+    for field in _SUBDOMAINS:
+        if value := spec.get(field):
+            texts = names.dns_subdomain_errors(value)
+            errors += [FieldError.invalid(f"{path}.{field}", value, text) for text in texts]
+    for field in ("hostname", "subdomain"):
+        if value := spec.get(field):
+            errors += values_validation.dns_label(value, f"{path}.{field}")
+    return errors
+
+
+def validate_tolerations(spec: Object, path: str) -> list[FieldError]:
+    errors: list[FieldError] = []
+    for index, toleration in enumerate(spec.get("tolerations") or ()):
+        errors += _validate_toleration(toleration, f"{path}.tolerations[{index}]")
+    return errors
+
+
+def _validate_toleration(toleration: Object, path: str) -> list[FieldError]:
+    key, operator = toleration.get("key") or "", toleration.get("operator") or "Equal"
+    effect, value = toleration.get("effect") or "", toleration.get("value") or ""
+    errors = []
+    if key:
+        texts = names.qualified_name_errors(key)
+        errors += [FieldError.invalid(f"{path}.key", key, text) for text in texts]
+    elif operator != "Exists":
+        text = (
+            "operator must be Exists when `key` is empty, which means "
+            '"match all values and all keys"'
+        )
+        errors.append(FieldError.invalid(f"{path}.operator", operator, text))
+    if operator not in TOLERATION_OPERATORS:
+        where = f"{path}.operator"
+        errors.append(FieldError.not_supported(where, operator, TOLERATION_OPERATORS))
+    elif operator == "Exists" and value:
+        text = "value must be empty when `operator` is 'Exists'"
+        errors.append(FieldError.invalid(f"{path}.operator", value, text))
+    elif value:
+        texts = names.label_value_errors(value)
+        errors += [FieldError.invalid(f"{path}.operator", value, text) for text in texts]
+    if toleration.get("tolerationSeconds") is not None and effect != "NoExecute":
+        text = "effect must be 'NoExecute' when `tolerationSeconds` is set"
+        errors.append(FieldError.invalid(f"{path}.effect", effect, text))
+    return errors + values_validation.maybe_one_of(toleration, "effect", TAINT_EFFECTS, path)

@@ -1,0 +1,57 @@
+"""Ports of a pod that get in each other's way.
+
+All containers of a pod share its addresses, so this looks at all of them together.
+"""
+
+from collections.abc import Iterator
+
+from podling.controlplane.apiserver.strategies.pod.pod_defaults import CONTAINER_LISTS
+from podling.kube.objects.meta import Object
+
+
+def port_warnings(spec: Object, path: str) -> Iterator[str]:
+    ports = [
+        (f"{path}.{field}[{index}].ports[{place}]", port)
+        for field in CONTAINER_LISTS
+        for index, container in enumerate(spec.get(field) or ())
+        for place, port in enumerate(container.get("ports") or ())
+    ]
+    for place, (where, port) in enumerate(ports):
+        if port.get("hostIP") and not port.get("hostPort"):
+            yield f"{where}: hostIP set without hostPort: {_as_struct(port)}"
+        for other_path, other in ports[:place]:
+            if word := _conflict(port, other):
+                yield f"{where}: {word} port definition with {other_path}"
+    named: dict[str, str] = {}
+    for where, port in ports:
+        if not (name := port.get("name")):
+            continue
+        if first := named.get(name):
+            yield (
+                f'{where}: duplicate port name "{name}" with {first}, services and probes that '
+                f"select ports by name will use {first}"
+            )
+        named.setdefault(name, where)
+
+
+def _conflict(one: Object, other: Object) -> str:
+    """How two ports clash; empty if they do not."""
+    if any(one.get(field) != other.get(field) for field in ("containerPort", "protocol")):
+        return ""
+    numbers = one.get("hostPort") or 0, other.get("hostPort") or 0
+    addresses = one.get("hostIP") or "", other.get("hostIP") or ""
+    if numbers[0] == numbers[1] and addresses[0] == addresses[1]:
+        return "duplicate"
+    if not all(numbers):
+        return "overlapping"
+    only_one_is_bound = bool(addresses[0]) != bool(addresses[1])
+    return "dangerously ambiguous" if numbers[0] == numbers[1] and only_one_is_bound else ""
+
+
+def _as_struct(port: Object) -> str:
+    """As Go prints it."""
+    return (
+        f"{{Name:{port.get('name') or ''} HostPort:{port.get('hostPort') or 0} "
+        f"ContainerPort:{port.get('containerPort') or 0} Protocol:{port.get('protocol') or ''} "
+        f"HostIP:{port.get('hostIP') or ''}}}"
+    )

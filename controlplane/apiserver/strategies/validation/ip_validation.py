@@ -1,0 +1,113 @@
+"""IP addresses and networks in fields, as Kubernetes reads them.
+
+Fields older than these rules take any spelling that is unambiguous, and warn; newer ones take the
+canonical spelling alone. Source: apimachinery's `util/validation/ip.go`, texts included.
+"""
+
+import re
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+
+from podling.controlplane.apiserver.strategies.validation.value_rules import text
+
+_OCTET = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
+_CANONICAL_IPV4 = re.compile(rf"{_OCTET}(?:\.{_OCTET}){{3}}")
+"""Nearly all addresses; matching takes a tenth of the time of parsing."""
+_NO_ADDRESS = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
+_NO_NETWORK = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+
+
+def parse_address(value: str) -> IPv4Address | IPv6Address | None:
+    """The parsed address, its parts read as decimal numbers even with leading zeros."""
+    if "%" in value:
+        return None
+    try:
+        return ip_address(_without_zeros(value))
+    except ValueError:
+        return None
+
+
+def parse_network(value: str) -> IPv4Network | IPv6Network | None:
+    """The network that a CIDR value lies in."""
+    address, _, bits = value.partition("/")
+    if not (bits.isascii() and bits.isdecimal()) or "%" in address:
+        return None
+    try:
+        return ip_network(f"{_without_zeros(address)}/{int(bits)}", strict=False)
+    except ValueError:
+        return None
+
+
+def address_errors(value: str) -> list[str]:
+    """What is wrong with an address that every program is to read alike."""
+    if _CANONICAL_IPV4.fullmatch(value):
+        return []
+    found = parse_address(value)
+    if found is None:
+        return [_NO_ADDRESS]
+    if _without_zeros(value) != value:
+        return ["must not have leading 0s"]
+    if _is_mapped(found):
+        return ["must not be an IPv4-mapped IPv6 address"]
+    return []
+
+
+def canonical_address_errors(value: str) -> list[str]:
+    """The same, but in the one spelling that RFC 5952 gives it."""
+    return address_errors(value) or _spelling_errors(value, parse_address(value))
+
+
+def network_errors(value: str) -> list[str]:
+    """What is wrong with a CIDR value that every program is to read alike."""
+    found = parse_network(value)
+    if found is None:
+        return [_NO_NETWORK]
+    written, _, bits = value.partition("/")
+    if _without_zeros(written) != written or str(int(bits)) != bits:
+        return ["must not have leading 0s in IP or prefix length"]
+    if _is_mapped(found.network_address):
+        return ["must not have an IPv4-mapped IPv6 address"]
+    if parse_address(written) != found.network_address:
+        return ["must not have bits set beyond the prefix length"]
+    return []
+
+
+def canonical_network_errors(value: str) -> list[str]:
+    return network_errors(value) or _spelling_errors(value, parse_network(value))
+
+
+def _spelling_errors(value: str, found: object) -> list[str]:
+    return [] if value == str(found) else [f'must be in canonical form ("{found}")']
+
+
+address = text(address_errors)
+network = text(network_errors)
+canonical_network = text(canonical_network_errors)
+
+
+def address_warnings(value: str, path: str) -> list[str]:
+    """The warnings about an address that `address` accepts."""
+    shown = str(parse_address(value))
+    if ":" not in value or shown == value:
+        return []
+    return [f'{path}: IPv6 address "{value}" should be in RFC 5952 canonical format ("{shown}")']
+
+
+def network_warnings(value: str, path: str) -> list[str]:
+    """The warnings about a CIDR value that `network` accepts."""
+    shown = str(parse_network(value))
+    if ":" not in value or shown == value:
+        return []
+    return [f'{path}: IPv6 CIDR value "{value}" should be in RFC 5952 canonical format ("{shown}")']
+
+
+def _is_mapped(found: IPv4Address | IPv6Address) -> bool:
+    return isinstance(found, IPv6Address) and found.ipv4_mapped is not None
+
+
+def _without_zeros(value: str) -> str:
+    """An IPv4 address whose numbers do not begin with zeros."""
+    if ":" in value:
+        return value
+    return ".".join(
+        part.lstrip("0") or "0" if part.isdecimal() else part for part in value.split(".")
+    )

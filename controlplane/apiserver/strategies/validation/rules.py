@@ -1,0 +1,202 @@
+"""A vocabulary in which a kind says what is valid as data.
+
+    RULES = (
+        not_negative("replicas", "minReadySeconds"),
+        one_of("podManagementPolicy", "OrderedReady", "Parallel"),
+        each("hostAliases", required("ip")),
+    )
+    check(RULES, obj["spec"], "spec")
+
+A rule is handed an object and the path of that object. Fields are dotted paths below it. What is
+absent is an error to `required` and `one_of` only. What a rule cannot say is a function with the
+same signature, and stands among them.
+"""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from podling.controlplane.apiserver.strategies.validation import values_validation
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+#: (object, its path) -> what is wrong with it.
+Rule = Callable[[Object, str], list[FieldError]]
+
+
+def check(rules: Iterable[Rule], obj: Object | None, path: str) -> list[FieldError]:
+    """What the rules say of an object; an absent one has no fields."""
+    return [error for rule in rules for error in rule(obj or {}, path)]
+
+
+def value_at(obj: Object | None, field: str) -> Any:
+    """The value of a dotted path; None if any part of it is absent."""
+    if "." not in field:
+        return obj.get(field) if obj else None
+    found: Any = obj
+    for name in field.split("."):
+        found = (found or {}).get(name)
+    return found
+
+
+def join(path: str, field: str) -> str:
+    """The path of a field of the object at `path`, which is empty for the whole object."""
+    return f"{path}.{field}" if path else field
+
+
+def not_negative(*fields: str) -> Rule:
+    """Numbers that are at least 0."""
+    return at_least(0, *fields)
+
+
+def at_least(least: int, *fields: str) -> Rule:
+    text = f"must be greater than or equal to {least}"
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        values = [(field, value_at(obj, field)) for field in fields]
+        return [
+            FieldError.invalid(join(path, field), value, text)
+            for field, value in values
+            if value is not None and value < least
+        ]
+
+    return rule
+
+
+def required(field: str, detail: str = "") -> Rule:
+    """A value that is there and is not empty."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        empty = value_at(obj, field) in (None, "", [], {})
+        return [FieldError.required(join(path, field), detail)] if empty else []
+
+    return rule
+
+
+def forbidden(detail: str, *fields: str) -> Rule:
+    """Values that are absent or empty."""
+    return lambda obj, path: [
+        FieldError.forbidden(join(path, field), detail) for field in fields if value_at(obj, field)
+    ]
+
+
+def one_of(field: str, *choices: str) -> Rule:
+    """A text that is there and is one of these."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        if not value_at(obj, field):
+            return [FieldError.required(join(path, field))]
+        return maybe_one_of(field, *choices)(obj, path)
+
+    return rule
+
+
+def maybe_one_of(field: str, *choices: str) -> Rule:
+    """A text that is one of these if it is there."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        value = value_at(obj, field)
+        if value is None or value in choices:
+            return []
+        return [FieldError.not_supported(join(path, field), value, choices)]
+
+    return rule
+
+
+def matches(field: str, check_text: Callable[[str], list[str]]) -> Rule:
+    """A text that one of `kube.objects.names`' checks finds nothing wrong with, if it is there."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        value = value_at(obj, field)
+        texts = check_text(value) if value else []
+        return [FieldError.invalid(join(path, field), value, text) for text in texts]
+
+    return rule
+
+
+def count_or_percent(*fields: str) -> Rule:
+    """IntOrStrings that are a number of pods, or a percentage of at most 100."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        errors = []
+        for field in fields:
+            value, where = value_at(obj, field), join(path, field)
+            if value is None:
+                continue
+            errors += values_validation.count_or_percent(value, where)
+            if (values_validation.percent(value) or 0) > 100:
+                errors.append(FieldError.invalid(where, value, "must not be greater than 100%"))
+        return errors
+
+    return rule
+
+
+def selector(field: str) -> Rule:
+    """A meta/v1 LabelSelector."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        return values_validation.label_selector(value_at(obj, field) or {}, join(path, field))
+
+    return rule
+
+
+def not_above(limit: str, *fields: str, called: str = "") -> Rule:
+    """Counts that are at most the count in the field `limit`, which the text may name shorter."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        most = value_at(obj, limit) or 0
+        text = f"cannot be greater than {called or join(path, limit)}"
+        values = [(field, value_at(obj, field) or 0) for field in fields]
+        return [
+            FieldError.invalid(join(path, field), value, text)
+            for field, value in values
+            if value > most
+        ]
+
+    return rule
+
+
+def under(field: str, *rules: Rule) -> Rule:
+    """Rules for the object in a field, if it is there."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        value = value_at(obj, field)
+        return [] if value is None else check(rules, value, join(path, field))
+
+    return rule
+
+
+def each(field: str, *rules: Rule) -> Rule:
+    """Rules for every object in a list."""
+
+    def rule(obj: Object, path: str) -> list[FieldError]:
+        return [
+            error
+            for index, item in enumerate(value_at(obj, field) or ())
+            for error in check(rules, item, f"{join(path, field)}[{index}]")
+        ]
+
+    return rule
+
+
+def immutable(new: Object, old: Object, fields: Iterable[str], path: str = "") -> list[FieldError]:
+    """Which of the fields are not what they were."""
+    return [
+        FieldError.invalid(join(path, field), value_at(new, field), IMMUTABLE)
+        for field in fields
+        if not same(value_at(new, field), value_at(old, field))
+    ]
+
+
+def same(one: Any, other: Any) -> bool:
+    """Whether two values mean the same: an empty list or map is as good as none."""
+    return bool(_without_empty(one) == _without_empty(other))
+
+
+def _without_empty(value: Any) -> Any:
+    if isinstance(value, dict):
+        kept = {name: _without_empty(each) for name, each in value.items()}
+        return {name: each for name, each in kept.items() if each is not None} or None
+    if isinstance(value, list):
+        return [_without_empty(each) for each in value] or None
+    return value
