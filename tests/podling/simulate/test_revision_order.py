@@ -185,9 +185,9 @@ def test_many_thousand_operations_take_seconds() -> None:
     made = World(random.Random(5), unknown=0.05)
     made.run(20_000)
     history = made.finish()
-    begun = time.perf_counter()
+    begun = time.process_time()
     assert check_revisions(history, made.events)
-    assert time.perf_counter() - begun < 20
+    assert time.process_time() - begun < 20
 
 
 @given(SEEDS)
