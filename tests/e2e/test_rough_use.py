@@ -75,7 +75,8 @@ def kept(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_damage_is_refused_with_what_to_do_and_costs_nothing(
     podling: Shell, kept: Path, harm: Callable[[Path], object], words: list[str]
 ) -> None:
-    shutil.copytree(kept, podling.root, ignore=shutil.ignore_patterns("*.sock", "busy"))
+    ignore = shutil.ignore_patterns("*.sock", "busy")
+    shutil.copytree(kept, podling.root, symlinks=True, ignore=ignore)
     harm(podling.root)
     before = {path: path.read_bytes().rstrip(b"\0") for path in podling.root.rglob("*.wal")}
     said = podling("up", fails=True)

@@ -35,11 +35,10 @@ async def garbage(user: User) -> None:
     await user.until_status(REPLICATION_CONTROLLER, "web", readyReplicas=2)
     with user.always("both pods run", lambda: len(user.ready("web")) == 2):
         await user.delete(REPLICATION_CONTROLLER, "web", "Orphan")
+        await asyncio.sleep(LAG)  # as upstream, only pods that were seen as orphans are adopted
         await user.create(REPLICA_SET, "web", specs.workload("web", replicas=2))
         await user.until_status(REPLICA_SET, "web", readyReplicas=2)
-    await asyncio.sleep(
-        LAG
-    )  # as upstream, the collector waits only for dependents that it has seen
+    await asyncio.sleep(LAG)  # likewise, the collector waits only for dependents that it has seen
     with user.always(
         "the owner outlives its pods", lambda: user.state.of(REPLICA_SET) or not user.ready("web")
     ):

@@ -182,7 +182,7 @@ async def test_a_request_line_may_be_long_but_not_endless(certificates: Certific
             (f"{CONFIG_MAPS}?labelSelector=a+in+({values})", 200),
             (f"{CONFIG_MAPS}?{'&'.join('a' * 200)}", 400),
             ("/a" * 200, 400),
-            ("/" + "a" * MEGABYTE, 400),
+            ("/" + "a" * MEGABYTE, 431),
         ):
             client.send(f"GET {path} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
             assert (await client.answer())[0] == status
