@@ -1,6 +1,6 @@
-"""Short, blocking questions to the cluster's own HTTPS endpoints, for the command line.
+"""Short, blocking requests to the cluster's own HTTPS endpoints, for the command line.
 
-The standard library's client, because it imports in milliseconds and the questions are few.
+The standard library's client, because it imports in milliseconds and the requests are few.
 """
 
 import http.client
@@ -46,19 +46,19 @@ class ApiProbe:
     def send(
         self, method: str, address: str, port: int, path: str, body: bytes, timeout: float
     ) -> bytes:
-        """`Asking.request`, on a connection of its own."""
-        with self.asking(timeout) as ask:
-            return ask.request(method, address, port, path, body)
+        """`ProbeSession.request`, on a connection of its own."""
+        with self.session(timeout) as session:
+            return session.request(method, address, port, path, body)
 
-    def asking(self, timeout: float) -> "Asking":
+    def session(self, timeout: float) -> "ProbeSession":
         """For several requests, each to be answered in `timeout` seconds."""
-        return Asking(self.tls, timeout, self.source)
+        return ProbeSession(self.tls, timeout, self.source)
 
     def get_json(self, address: str, port: int, path: str, timeout: float) -> Any:
         return json.loads(self.get(address, port, path, timeout))
 
 
-class Asking:
+class ProbeSession:
     """Sends requests over keep-alive connections.
 
     A TLS handshake costs either side a millisecond of CPU; of that, a cluster that is starting and

@@ -5,7 +5,7 @@ from typing import Any
 
 from podling.kube.kinds import NODE
 from podling.kube.objects import conditions, meta
-from podling.launcher.api_probe import ApiProbe, Asking, ProbeError
+from podling.launcher.api_probe import ApiProbe, ProbeError, ProbeSession
 from podling.launcher.cluster_file import HOLLOW_LABEL, HOLLOW_NODES, Cluster
 from podling.launcher.errors import LauncherError
 from podling.launcher.forking import process_lock
@@ -33,8 +33,8 @@ def observe(layout: Layout, cluster: Cluster) -> HollowNodesState | None:
     if not cluster.hollow_nodes:
         return None
     try:
-        with ApiProbe.of(layout).asking(LIST_SECONDS) as ask:
-            nodes = _list(ask, cluster)
+        with ApiProbe.of(layout).session(LIST_SECONDS) as session:
+            nodes = _list(session, cluster)
     except ProbeError:
         nodes = []
     ready = sum(conditions.status_of(node, "Ready") == conditions.TRUE for node in nodes)
@@ -52,16 +52,18 @@ def are_ready(layout: Layout) -> bool:
 def delete_surplus(layout: Layout, cluster: Cluster) -> None:
     """Delete the Nodes that are left from when the cluster had more. Raises LauncherError."""
     try:
-        with ApiProbe.of(layout).asking(DELETE_SECONDS) as ask:
-            registered = {meta.name(node) for node in _list(ask, cluster)}
+        with ApiProbe.of(layout).session(DELETE_SECONDS) as session:
+            registered = {meta.name(node) for node in _list(session, cluster)}
             for name in sorted(registered - set(cluster.hollow_node_names)):
-                ask.request("DELETE", cluster.api_address, cluster.api_port, NODE.path("", name))
+                session.request(
+                    "DELETE", cluster.api_address, cluster.api_port, NODE.path("", name)
+                )
     except ProbeError as error:
         raise LauncherError(f"cannot delete surplus hollow nodes, try again: {error}") from None
 
 
-def _list(ask: Asking, cluster: Cluster) -> Any:
-    return ask.get_json(cluster.api_address, cluster.api_port, HOLLOW)["items"]
+def _list(session: ProbeSession, cluster: Cluster) -> Any:
+    return session.get_json(cluster.api_address, cluster.api_port, HOLLOW)["items"]
 
 
 def _pid(layout: Layout) -> int | None:

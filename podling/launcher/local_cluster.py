@@ -322,15 +322,15 @@ class LocalCluster:
                 return False
             try:
                 if cluster.machine is not None:
-                    membership.check_served(ask, cluster)
+                    membership.check_served(session, cluster)
                 for replica in cluster.replicas:
-                    ask.get(replica.address, replica.api_port, "/readyz")
-                nodes = ask.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
+                    session.get(replica.address, replica.api_port, "/readyz")
+                nodes = session.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
                 unready = unready_nodes(nodes, [node.name for node in cluster.nodes])
                 if cluster.established and not unready:
                     # A node's condition may be older than this life of it.
                     for node in cluster.nodes:
-                        ask.get(node.address, node.kubelet_port, "/healthz")
+                        session.get(node.address, node.kubelet_port, "/healthz")
             except ProbeError as error:
                 waiting_for = str(error)
                 return False
@@ -343,7 +343,7 @@ class LocalCluster:
         logs = self.layout.log("*")
         patience = min(PROBE_SECONDS, max(1.0, deadline.remaining))
         try:
-            with ApiProbe.of(self.layout).asking(patience) as ask:
+            with ApiProbe.of(self.layout).session(patience) as session:
                 interval = 0.2 if cluster.machine else POLL_SECONDS
                 deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
         except WaitTimeout as error:

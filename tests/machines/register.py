@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from podling.launcher import cluster_file
-from podling.launcher.api_probe import ApiProbe, Asking, ProbeError
+from podling.launcher.api_probe import ApiProbe, ProbeError, ProbeSession
 from podling.simulate import linearizability
 from podling.simulate.histories import Recorder
 from tests.e2e.waiting import eventually
@@ -82,16 +82,16 @@ class Register:
     def _run(self, machine: Machine, stop: threading.Event) -> None:
         while not stop.wait(0.05):
             try:
-                with self._probe.asking(4.0) as ask:
-                    machine.call(self._swap, machine, ask)
+                with self._probe.session(4.0) as session:
+                    machine.call(self._swap, machine, session)
             except (ProbeError, OSError):
                 self.failed[machine] += 1
 
-    def _swap(self, machine: Machine, ask: Asking) -> None:
+    def _swap(self, machine: Machine, session: ProbeSession) -> None:
         with self._lock:
             read = self._recorder.invoke(machine.name, None)
         try:
-            found = ask.get_json(*self._api, PATH)
+            found = session.get_json(*self._api, PATH)
         except ProbeError as error:
             with self._lock:
                 self._recorder.failed(read, str(error))
@@ -101,7 +101,7 @@ class Register:
             self._recorder.returned(read, old)
             write = self._recorder.invoke(machine.name, (old, new))
         try:
-            ask.request(
+            session.request(
                 "PUT", *self._api, PATH, json.dumps(found | {"data": {"value": new}}).encode()
             )
             swapped = True

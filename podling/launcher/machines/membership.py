@@ -10,7 +10,7 @@ from pathlib import Path
 
 from podling.kube.objects import names, own_volumes
 from podling.launcher import addresses
-from podling.launcher.api_probe import ApiProbe, Asking, ProbeError
+from podling.launcher.api_probe import ApiProbe, ProbeError, ProbeSession
 from podling.launcher.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster, MachineEntry
 from podling.launcher.layout import Layout
 from podling.launcher.machines import roster
@@ -129,10 +129,10 @@ def check_not_removed(layout: Layout, me: MachineEntry) -> None:
         )
 
 
-def check_served(ask: Asking, cluster: Cluster) -> None:
+def check_served(session: ProbeSession, cluster: Cluster) -> None:
     """Raise ProbeError until this machine's replica, or without one any, has a quorum."""
     me = entry(cluster)
-    report = ask.get_json(me.address, addresses.AGENT_PORT, "/v1/report")
+    report = session.get_json(me.address, addresses.AGENT_PORT, "/v1/report")
     if report["store"] == "learner":
         raise ProbeError("this replica is a learner, and catches up with the leader")
     if not report["serving"] or (cluster.replicas and me.name not in report["serving"]):

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher.api_probe import Asking, ProbeError
+from podling.launcher.api_probe import ProbeError, ProbeSession
 from podling.launcher.certificates import Authority, Subject
 
 SECONDS = 30.0
@@ -64,18 +64,18 @@ def server(tls: ssl.SSLContext, tmp_path: Path) -> Iterator[Server]:
 
 
 def test_several_questions_go_over_one_connection(server: Server, tls: ssl.SSLContext) -> None:
-    with Asking(tls, SECONDS) as ask:
+    with ProbeSession(tls, SECONDS) as session:
         for _ in range(3):
-            assert ask.get("127.0.0.1", server.server_port, "/readyz") == b"ok"
+            assert session.get("127.0.0.1", server.server_port, "/readyz") == b"ok"
             with pytest.raises(ProbeError, match="answers 503: not yet"):
-                ask.get("127.0.0.1", server.server_port, "/not-yet")
+                session.get("127.0.0.1", server.server_port, "/not-yet")
     assert server.connections == 1
 
 
 def test_a_connection_that_was_lost_is_opened_anew(server: Server, tls: ssl.SSLContext) -> None:
-    with Asking(tls, SECONDS) as ask:
-        ask.get("127.0.0.1", server.server_port, "/last")
+    with ProbeSession(tls, SECONDS) as session:
+        session.get("127.0.0.1", server.server_port, "/last")
         with pytest.raises(ProbeError, match="does not answer"):
-            ask.get("127.0.0.1", server.server_port, "/readyz")
-        assert ask.get("127.0.0.1", server.server_port, "/readyz") == b"ok"
+            session.get("127.0.0.1", server.server_port, "/readyz")
+        assert session.get("127.0.0.1", server.server_port, "/readyz") == b"ok"
     assert server.connections == 2
