@@ -25,6 +25,7 @@ import orjson
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
 
+from podling.aiokit.https_server import HttpsServer
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
@@ -79,12 +80,18 @@ class NodeApi:
             "kubelet_desired_pods", "Pods bound to this node.", ("static",), registry=self._registry
         )
         desired.labels("").set_function(lambda: len(pods()))
-        self._runner: web.AppRunner | None = None
+        self._server = HttpsServer(self._runner())
         self.port = config.port
         """The port it listens on, once started."""
 
     async def start(self, address: str) -> None:
         """Listen on `address`; OSError if that is not possible."""
+        self.port = await self._server.start(address, self._config.port, self._tls())
+
+    async def stop(self) -> None:
+        await self._server.stop()
+
+    def _runner(self) -> web.AppRunner:
         app = web.Application(middlewares=[self._authorize])
         app.router.add_get("/healthz", _healthz)
         app.router.add_get("/pods", self._list_pods)
@@ -93,20 +100,7 @@ class NodeApi:
         app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
         app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
         self._streams.add_to(app.router)
-        self._runner = web.AppRunner(
-            app, access_log=None, handler_cancellation=True, shutdown_timeout=1.0
-        )
-        await self._runner.setup()
-        site = web.TCPSite(
-            self._runner, address, self._config.port, ssl_context=self._tls(), backlog=128
-        )
-        await site.start()
-        self.port = self._runner.addresses[0][1]
-
-    async def stop(self) -> None:
-        if self._runner is not None:
-            await self._runner.cleanup()
-            self._runner = None
+        return web.AppRunner(app, access_log=None, handler_cancellation=True, shutdown_timeout=1.0)
 
     def _tls(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -121,6 +115,7 @@ class NodeApi:
         status = await self._check(request)
         if status != 200:
             return web.Response(status=status, text=REFUSALS[status])
+        self._server.authenticated(request)
         response: web.StreamResponse = await handler(request)
         return response
 

@@ -1,11 +1,13 @@
 """The node's HTTPS server, asked as the API server asks it."""
 
 import asyncio
+import contextlib
 from collections.abc import AsyncIterator
 
 import aiohttp
 import pytest
 
+from podling.aiokit import acceptor
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.certificates import Certificates, Pair
 from tests.node.kubelet.node_harness import DEADLINE, Node, state_of
@@ -79,6 +81,24 @@ async def test_nobody_comes_in_without_a_certificate_or_a_token(ready_node: Node
         asker = Asker(ready_node, nobody)
         for path in ("/healthz", "/metrics", "/pods", "/exec/default/web/app?command=ls&output=1"):
             assert (await asker.get(path))[0] == 401
+
+
+async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
+    talking_pod: Node, asker: Asker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(acceptor, "NEWCOMERS_MAX", 2)
+    async with asyncio.timeout(DEADLINE), contextlib.AsyncExitStack() as stack:
+        path = "/containerLogs/default/web/app?follow=true&tailLines=1"
+        log = await stack.enter_async_context(asker.stream(path))
+        assert await log.content.readline() == b"line 4\n"
+        readers = []
+        for _ in range(3):
+            reader, writer = await asyncio.open_connection(log.url.host, log.url.port)
+            stack.callback(writer.close)
+            readers.append(reader)
+        assert await readers[0].read() == b""
+        talking_pod.runtime.say("web", "app", "and more")
+        assert await log.content.readline() == b"and more\n"
 
 
 async def test_a_log_is_given_whole_or_in_part(talking_pod: Node, asker: Asker) -> None:

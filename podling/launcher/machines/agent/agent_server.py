@@ -8,6 +8,7 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from podling.aiokit.https_server import HttpsServer
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
@@ -53,24 +54,24 @@ class AgentServer:
                 web.delete("/v1/volumes", self._volume),
             ]
         )
-        self._runner = web.AppRunner(
+        runner = web.AppRunner(
             application,
             access_log=None,
             shutdown_timeout=1.0,
             keepalive_timeout=IDLE_SECONDS,
             auto_decompress=False,
         )
+        self._server = HttpsServer(runner)
 
     async def start(self) -> None:
         layout = self._layout
         tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=layout.certificate("ca"))
         tls.load_cert_chain(layout.certificate(AGENT), layout.key(AGENT))
         tls.verify_mode = ssl.CERT_OPTIONAL
-        await self._runner.setup()
-        await web.TCPSite(self._runner, self._address, AGENT_PORT, ssl_context=tls).start()
+        await self._server.start(self._address, AGENT_PORT, tls)
 
     async def stop(self) -> None:
-        await self._runner.cleanup()
+        await self._server.stop()
 
     @property
     def _registrar(self) -> Registrar:
@@ -79,7 +80,9 @@ class AgentServer:
         return self._own_registrar
 
     async def _hello(self, request: web.Request) -> web.Response:
-        return _json(self._reporter.hello(_groups(request)))
+        if groups := _groups(request):
+            self._server.authenticated(request)
+        return _json(self._reporter.hello(groups))
 
     async def _echo(self, request: web.Request) -> web.Response:
         return web.Response(body=await request.read())
@@ -125,6 +128,7 @@ class AgentServer:
             raise PermissionError("this machine was removed from the cluster")
         if groups.isdisjoint(allowed):
             raise PermissionError(f"this takes a certificate of {' or '.join(allowed)}")
+        self._server.authenticated(request)
         return groups
 
 

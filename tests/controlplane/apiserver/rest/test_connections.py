@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.controlplane.apiserver.rest import connections
-from podling.controlplane.apiserver.rest.connections import PeerTimeouts
+from podling.aiokit import acceptor
+from podling.aiokit.acceptor import PeerTimeouts
 from podling.controlplane.apiserver.rest.request_bodies import UNCOUNTED
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE
 from tests.controlplane.apiserver.server import HOST, Certificates, Server, running_server
@@ -144,7 +144,7 @@ async def test_who_has_asked_may_be_silent(certificates: Certificates) -> None:
 async def test_of_many_silent_peers_the_oldest_are_given_up(
     certificates: Certificates, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(connections, "NEWCOMERS_MAX", 2)
+    monkeypatch.setattr(acceptor, "NEWCOMERS_MAX", 2)
     async with running_server(certificates) as server, contextlib.AsyncExitStack() as stack:
         silent = [await stack.enter_async_context(peer(server, tls=False)) for _ in range(6)]
         living = await stack.enter_async_context(peer(server, "admin"))
