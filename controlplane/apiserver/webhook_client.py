@@ -20,6 +20,7 @@ from podling.kube.objects.meta import Object
 
 ANSWER_SECONDS = 30.0
 HTTPS = 443
+HEADERS = {"Content-Type": "application/json", "Accept": "application/json, */*"}
 
 #: Namespace and name of a Service -> its cluster IP; empty if it has none.
 ClusterIp = Callable[[str, str], str]
@@ -73,7 +74,7 @@ class WebhookClient:
                     session.post(
                         url,
                         data=orjson.dumps(review),
-                        headers={"Content-Type": "application/json"},
+                        headers=HEADERS,
                         ssl=_context(config.get("caBundle") or ""),
                         server_hostname=server_name,
                         allow_redirects=False,

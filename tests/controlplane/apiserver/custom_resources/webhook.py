@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import yaml
 from aiohttp import web
 
 from podling.kube.objects.meta import Object
@@ -47,6 +48,8 @@ class Webhook:
         objects = [_convert(obj, asked["desiredAPIVersion"]) for obj in asked["objects"]]
         result = {"status": "Failed", "message": "broken"} if self.broken else {"status": "Success"}
         review["response"] = {"uid": asked["uid"], "result": result, "convertedObjects": objects}
+        if not request.headers["Accept"].startswith("application/json"):
+            return web.Response(text=yaml.safe_dump(review))  # as upstream's sample webhook may
         return web.json_response(review)
 
 
