@@ -1,16 +1,13 @@
 """The identities of a cluster: which certificates there are, and the administrator's kubeconfig."""
 
-import base64
 import datetime
 import ipaddress
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-import yaml
-
 from podling.aiokit.clock import WallClock
-from podling.launcher import certificates
+from podling.launcher import certificates, kubeconfigs
 from podling.launcher.certificates import Authority, CredentialsError, Subject, ensure_token_key
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, MachineEntry, ReplicaEntry
 from podling.launcher.layout import ADMIN, ETCD_FILES, Layout
@@ -57,10 +54,11 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
         ensure_token_key(layout.key(SERVICE_ACCOUNTS))
     else:
         _check_unexpired(layout.certificate(AGENT), clock)
-    if not _is_kubeconfig(layout.kubeconfig):
+    access = _administrator_access(layout, cluster)
+    if not kubeconfigs.update(layout.kubeconfig, access):
         if layout.kubeconfig.exists():
             say(f"replacing {layout.kubeconfig}, which is damaged")
-        write_private(layout.kubeconfig, yaml.safe_dump(_kubeconfig(layout, cluster)))
+        kubeconfigs.write(layout.kubeconfig, cluster.api_url, access)
 
 
 def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
@@ -109,15 +107,6 @@ def _check_unexpired(certificate: Path, clock: WallClock) -> None:
         ) from None
 
 
-def _is_kubeconfig(path: Path) -> bool:
-    """Whether it can be read; what else its owner writes into it is kept."""
-    try:
-        content = yaml.safe_load(path.read_bytes())
-    except (OSError, yaml.YAMLError):
-        return False
-    return isinstance(content, dict) and content.get("kind") == "Config"
-
-
 def _identities(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
     for name, subject in _subjects(cluster):
         yield name, _revocable(subject, cluster.machine) if cluster.machine else subject
@@ -154,56 +143,15 @@ def _agent(machine: Machine | MachineEntry, *, registrar: bool) -> Subject:
     return Subject(f"podling:machine:{machine.name}", [MACHINES], [machine.address], names)
 
 
-def _kubeconfig(layout: Layout, cluster: Cluster) -> dict[str, object]:
-    files = (layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN))
-    # Relative paths in a kubeconfig are meant from its own folder, so D can be moved.
-    authority, certificate, key = (str(file.relative_to(layout.root)) for file in files)
-    return kubeconfig(cluster.api_url, authority, certificate, key)
-
-
-def kubeconfig(server: str, authority: str, certificate: str, key: str) -> dict[str, object]:
-    """The administrator's way to an API server; the last three are paths of PEM files."""
-    return {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "clusters": [
-            {
-                "name": "podling",
-                "cluster": {"server": server, "certificate-authority": authority},
-            }
-        ],
-        "users": [
-            {
-                "name": "podling-admin",
-                "user": {"client-certificate": certificate, "client-key": key},
-            }
-        ],
-        "contexts": [
-            {"name": "podling", "context": {"cluster": "podling", "user": "podling-admin"}}
-        ],
-        "current-context": "podling",
-    }
+def _administrator_access(layout: Layout, cluster: Cluster) -> kubeconfigs.Access:
+    files = layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN)
+    if cluster.machine is None:
+        return kubeconfigs.Access.embedded(*(file.read_bytes() for file in files))
+    # A machine's certificates are rotated, and running clients reload only files.
+    return kubeconfigs.Access.files(*(file.relative_to(layout.root) for file in files))
 
 
 def portable_kubeconfig(signer: Authority, replicas: Sequence[ReplicaEntry]) -> dict[str, object]:
     """An administrator's, with a context for each replica; it outlasts this machine's removal."""
-    texts = signer.pem, *signer.sign(ADMINISTRATOR)
-    trusted, certificate, key = (base64.b64encode(text).decode() for text in texts)
-    user = {"client-certificate-data": certificate, "client-key-data": key}
-    return {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "clusters": [
-            {
-                "name": r.name,
-                "cluster": {"server": r.api_url, "certificate-authority-data": trusted},
-            }
-            for r in replicas
-        ],
-        "users": [{"name": "podling-admin", "user": user}],
-        "contexts": [
-            {"name": r.name, "context": {"cluster": r.name, "user": "podling-admin"}}
-            for r in replicas
-        ],
-        "current-context": replicas[0].name,
-    }
+    access = kubeconfigs.Access.embedded(signer.pem, *signer.sign(ADMINISTRATOR))
+    return kubeconfigs.content({each.name: each.api_url for each in replicas}, access)

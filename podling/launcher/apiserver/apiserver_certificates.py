@@ -13,15 +13,13 @@ import logging
 import ssl
 from pathlib import Path
 
-import yaml
-
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.rest.http_server import TlsFiles, server_context
-from podling.launcher import credentials
+from podling.launcher import credentials, kubeconfigs
 from podling.launcher.apiserver.apiserver_settings import ApiServerSettings, Files
 from podling.launcher.certificates import Authority, CredentialsError, Subject
 from podling.launcher.layout import ADMIN
-from podling.launcher.private_files import locked, write_private
+from podling.launcher.private_files import locked
 
 log = logging.getLogger(__name__)
 
@@ -86,9 +84,8 @@ def _issued(authority: Authority, folder: Path, name: str, subject: Subject) -> 
 def _write_kubeconfig(settings: ApiServerSettings) -> None:
     host = settings.advertise_address
     host = f"[{host}]" if ":" in host else host
-    content = credentials.kubeconfig(
-        f"https://{host}:{settings.port}", "ca.crt", "admin.crt", "admin.key"
-    )
+    files = (settings.cert_dir / name for name in ("ca.crt", "admin.crt", "admin.key"))
+    access = kubeconfigs.Access.embedded(*(file.read_bytes() for file in files))
     path = settings.cert_dir / "kubeconfig"
-    write_private(path, yaml.safe_dump(content))
+    kubeconfigs.write(path, f"https://{host}:{settings.port}", access)
     log.info("kubectl --kubeconfig %s asks this server as administrator", path)

@@ -1,5 +1,6 @@
 """Every identity gets a certificate of the cluster's own authority, and keeps it."""
 
+import base64
 import re
 import ssl
 import stat
@@ -162,8 +163,27 @@ def test_a_damaged_authority_is_refused(layout: Layout, harm: Callable[[Layout],
     assert layout.certificate("admin").read_bytes() == before
 
 
-def test_the_kubeconfig_names_files_relative_to_itself(layout: Layout) -> None:
+def test_the_kubeconfig_embeds_the_current_credentials_and_keeps_its_owners_changes(
+    layout: Layout,
+) -> None:
     config = yaml.safe_load(layout.kubeconfig.read_text())
-    user = config["users"][0]["user"]
-    assert (layout.root / user["client-key"]).exists()
-    assert config["clusters"][0]["cluster"]["server"] == "https://127.23.0.1:6443"
+    config["contexts"][0]["context"]["namespace"] = "mine"
+    config["users"][0]["user"] = {"client-key": "pki/admin.key", "as": "bob"}
+    layout.kubeconfig.write_text(yaml.safe_dump(config))
+    strange_authority(layout)
+    ensure(layout)
+
+    def data(path: Path) -> str:
+        return base64.b64encode(path.read_bytes()).decode()
+
+    config = yaml.safe_load(layout.kubeconfig.read_text())
+    assert config["contexts"][0]["context"]["namespace"] == "mine"
+    assert config["clusters"][0]["cluster"] == {
+        "server": "https://127.23.0.1:6443",
+        "certificate-authority-data": data(layout.certificate("ca")),
+    }
+    assert config["users"][0]["user"] == {
+        "as": "bob",
+        "client-certificate-data": data(layout.certificate("admin")),
+        "client-key-data": data(layout.key("admin")),
+    }

@@ -1,0 +1,87 @@
+"""Writes the administrator's kubeconfig, and keeps the credentials in it up to date."""
+
+import base64
+import copy
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Self
+
+import yaml
+
+from podling.launcher.private_files import write_private
+
+CLUSTER = "podling"
+USER = "podling-admin"
+
+
+@dataclass(frozen=True, slots=True)
+class Access:
+    """The TLS fields of a kubeconfig's cluster and user."""
+
+    cluster: Mapping[str, str]
+    user: Mapping[str, str]
+
+    @classmethod
+    def embedded(cls, authority: bytes, certificate: bytes, key: bytes) -> Self:
+        """From PEM texts: the kubeconfig works wherever it is copied to."""
+        user = {"client-certificate-data": _data(certificate), "client-key-data": _data(key)}
+        return cls({"certificate-authority-data": _data(authority)}, user)
+
+    @classmethod
+    def files(cls, authority: Path, certificate: Path, key: Path) -> Self:
+        """Relative paths start at the kubeconfig's folder."""
+        user = {"client-certificate": str(certificate), "client-key": str(key)}
+        return cls({"certificate-authority": str(authority)}, user)
+
+
+def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
+    """A context for each of the URLs in `servers`, by name; the first is the current one."""
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [
+            {"name": name, "cluster": {"server": url, **access.cluster}}
+            for name, url in servers.items()
+        ],
+        "users": [{"name": USER, "user": dict(access.user)}],
+        "contexts": [
+            {"name": name, "context": {"cluster": name, "user": USER}} for name in servers
+        ],
+        "current-context": next(iter(servers)),
+    }
+
+
+def write(path: Path, server: str, access: Access) -> None:
+    """A new kubeconfig, which only its owner can read."""
+    write_private(path, yaml.safe_dump(content({CLUSTER: server}, access)))
+
+
+def update(path: Path, access: Access) -> bool:
+    """Put `access` into what `write` made, and keep all else. False: it is missing or damaged."""
+    try:
+        found = yaml.safe_load(path.read_bytes())
+        if found["kind"] != "Config":
+            return False
+        wanted = copy.deepcopy(found)
+        _replace(wanted, "cluster", CLUSTER, access.cluster)
+        _replace(wanted, "user", USER, access.user)
+    except (OSError, yaml.YAMLError, LookupError, TypeError, AttributeError):
+        return False
+    if wanted != found:
+        write_private(path, yaml.safe_dump(wanted))
+    return True
+
+
+def _replace(config: Any, section: str, name: str, fields: Mapping[str, str]) -> None:
+    for entry in config.get(f"{section}s") or ():
+        if entry["name"] == name:
+            for field in fields:  # Clients refuse a file beside its data.
+                file = field.removesuffix("-data")
+                entry[section].pop(file, None)
+                entry[section].pop(f"{file}-data", None)
+            entry[section].update(fields)
+
+
+def _data(pem: bytes) -> str:
+    return base64.b64encode(pem).decode()
