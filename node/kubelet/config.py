@@ -81,6 +81,9 @@ class KubeletConfig:
     crash_loop: DelayRange = DelayRange()  # noqa: RUF009 - frozen
     settle_time: float = 1.0
     """How long a container has to have run before it can be ready."""
+    report_unsettled: bool = True
+    """Say at once that a container runs. Otherwise only after `settle_time`: one without probes is
+    then ready as soon as it is seen running, as upstream."""
     event_delay: float = 0.0
     """Before Events are written; the API server is then free for the status of a starting pod."""
     relist_interval: float = 300.0

@@ -385,7 +385,12 @@ class Kubelet:
             ),
         )
         return WorkerSettings(
-            tools, self._cache, self._status, self._config.crash_loop, self._config.settle_time
+            tools,
+            self._cache,
+            self._status,
+            self._config.crash_loop,
+            self._config.settle_time,
+            self._config.report_unsettled,
         )
 
     def _runtime_events(self) -> RuntimeEvents:

@@ -34,6 +34,8 @@ from podling.node.kubelet.streaming.stream_handlers import StreamHandlers
 from podling.node.kubelet.token_access import TokenAccess
 
 GROUP = "system:masters"
+REQUEST_LINE_MAX = 256 << 10
+"""Bytes; the whole command of an exec is in the query."""
 REFUSALS = {
     401: "Unauthorized",
     403: f"Forbidden: this takes a certificate of group {GROUP}, or a token that may get that part",
@@ -100,7 +102,13 @@ class NodeApi:
         app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
         app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
         self._streams.add_to(app.router)
-        return web.AppRunner(app, access_log=None, handler_cancellation=True, shutdown_timeout=1.0)
+        return web.AppRunner(
+            app,
+            access_log=None,
+            handler_cancellation=True,
+            shutdown_timeout=1.0,
+            max_line_size=REQUEST_LINE_MAX,
+        )
 
     def _tls(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

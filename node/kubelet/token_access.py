@@ -15,8 +15,13 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
-SUBRESOURCES: Final[Mapping[str, str]] = {"metrics": "metrics", "stats": "stats", "pods": "pods"}
-"""First part of a path that a token may open, to the subresource of `nodes` that stands for it."""
+SUBRESOURCES: Final[Mapping[str, tuple[str, ...]]] = {
+    "metrics": ("metrics",),
+    "stats": ("stats",),
+    "pods": ("pods", "proxy"),
+    "healthz": ("healthz", "proxy"),
+}
+"""First part of a path that a token may open -> subresources of `nodes`, any of which opens it."""
 KEPT_SECONDS: Final = 30.0
 """For which an answer is taken as still true."""
 KEPT_MAX: Final = 100
@@ -32,9 +37,12 @@ class TokenAccess:
 
     async def check(self, token: str, path: str) -> int:
         """The HTTP status that a GET of `path` deserves: 200, 401, 403, or 503 if none can say."""
-        subresource = SUBRESOURCES.get(path.strip("/").split("/")[0])
-        if subresource is None:
-            return 403
+        for subresource in SUBRESOURCES.get(path.strip("/").split("/")[0], ()):
+            if (status := await self._check(token, subresource)) != 403:
+                return status
+        return 403
+
+    async def _check(self, token: str, subresource: str) -> int:
         key, now = (token, subresource), asyncio.get_running_loop().time()
         until, status = self._answers.get(key, (0.0, 0))
         if now < until:

@@ -38,6 +38,8 @@ class Timings:
     settle_time: float
     """How long a container has to have run before it can be ready (upstream: until the kubelet's
     next look at its runtime, which it takes once a second)."""
+    report_unsettled: bool
+    """Whether a pod is Running before that time is over; upstream it is not."""
 
 
 PROFILES = {
@@ -59,6 +61,7 @@ PROFILES = {
         node_request_timeout=5.0,
         restart_backoff=1.0,
         settle_time=0.5,
+        report_unsettled=True,
     ),
     "upstream": Timings(
         heartbeat_interval=0.1,
@@ -74,6 +77,7 @@ PROFILES = {
         node_request_timeout=30.0,
         restart_backoff=10.0,
         settle_time=1.0,
+        report_unsettled=False,
     ),
 }
 PROFILES["machines"] = replace(

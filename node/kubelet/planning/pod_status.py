@@ -38,7 +38,7 @@ def compute(
 ) -> Object:
     """The status to report; `previous` is the last one reported (or the API's), for its times."""
     if view.rejection is not None:
-        return _rejected(view.rejection, previous, now)
+        return _rejected(view.rejection, previous, now) | _observed(view.pod)
     if previous.get("phase") in pod_spec.TERMINAL and not previous.get("containerStatuses"):
         return previous  # It was over before any of its containers was begun.
     lists = container_states.statuses(view, plan, runtime_name)
@@ -49,9 +49,8 @@ def compute(
         "startTime": previous.get("startTime") or format_time(now),
         **lists,
         "conditions": _conditions(view, phase, main, init, previous, now),
+        **_observed(view.pod),
     }
-    if generation := meta.generation(view.pod):
-        status["observedGeneration"] = generation
     if view.stop_reason is StopReason.DEADLINE:
         status |= {"reason": "DeadlineExceeded", "message": DEADLINE_MESSAGE}
     elif view.eviction is not None and plan.finished:
@@ -61,6 +60,11 @@ def compute(
     _addresses(status, "hostIP", "hostIPs", host_ips)
     _addresses(status, "podIP", "podIPs", pod_ips(view, host_ips) or _kept_ips(view, previous))
     return status
+
+
+def _observed(pod: Object) -> Object:
+    generation = meta.generation(pod)
+    return {"observedGeneration": generation} if generation else {}
 
 
 def _rejected(rejection: Rejection, previous: Object, now: float) -> Object:

@@ -55,6 +55,7 @@ class WorkerSettings:
     crash_loop: DelayRange
     settle_time: float
     """Seconds that a container has to have run before it can be ready."""
+    report_unsettled: bool
 
 
 class PodWorker:
@@ -252,7 +253,7 @@ class PodWorker:
         return bool(makes) or not self._prepared
 
     def _report(self, view: PodView, plan: PodPlan, now: float) -> None:
-        if self._gone:
+        if self._gone or (self._probes.settling and not self._settings.report_unsettled):
             return
         status = pod_status.compute(
             view,
@@ -446,9 +447,10 @@ class PodWorker:
                 self._tools.event(view.pod, WARNING, "BackOff", message, container=name)
 
     def _probe_failed(self, name: str, kind: ProbeKind, answer: Answer) -> None:
-        verb = "errored" if answer.errored else "failed"
+        verb = "warning" if answer.warning else "errored" if answer.errored else "failed"
         message = f"{kind.value.capitalize()} probe {verb}: {answer.output}"
-        self._tools.event(self._pod, WARNING, "Unhealthy", message, container=name)
+        reason = "ProbeWarning" if answer.warning else "Unhealthy"
+        self._tools.event(self._pod, WARNING, reason, message, container=name)
 
     def _wake_after(self, seconds: float) -> None:
         """Schedule a turn; only the earliest one counts."""

@@ -19,7 +19,7 @@ from podling.node.kubelet.planning.runtime_status import Container
 from podling.node.kubelet.probes.probe_state import ProbeKind, ProbeState, ProbeTimes
 from podling.node.kubelet.probes.prober import Answer, Prober, Target
 
-#: Called with (container name, which probe, its result) for every failure.
+#: Called with (container name, which probe, its result) for every failure and warning.
 OnFailure = Callable[[str, ProbeKind, Answer], None]
 
 #: Reads the state of a sandbox from the runtime, by its id; raises RuntimeCallError.
@@ -52,6 +52,11 @@ class PodProbes:
     def health(self) -> Mapping[str, Health]:
         """By container id, of the containers given to `follow` last."""
         return {key: probes.health for key, probes in self._containers.items()}
+
+    @property
+    def settling(self) -> bool:
+        """Whether a container has started less than `settle_time` ago."""
+        return not all(probes.settled for probes in self._containers.values())
 
     def follow(self, pod: Object, running: Iterable[Container], address: str) -> None:
         """Probe these containers and no others. `address`: the pod's.
@@ -111,15 +116,18 @@ class _ContainerProbes:
         self._running: dict[ProbeKind, asyncio.Task[None]] = {}
 
     @property
+    def settled(self) -> bool:
+        return self._settling is None or self._settling.done()
+
+    @property
     def health(self) -> Health:
         startup = self._states.get(ProbeKind.STARTUP)
         readiness = self._states.get(ProbeKind.READINESS)
         started = startup is None or startup.succeeding
-        settled = self._settling is None or self._settling.done()
         condemned = [kind.value for kind, state in self._states.items() if state.condemned]
         return Health(
             started=started,
-            ready=settled and started and (readiness is None or readiness.succeeding),
+            ready=self.settled and started and (readiness is None or readiness.succeeding),
             failed=condemned[0] if condemned else "",
         )
 
@@ -182,7 +190,7 @@ class _ContainerProbes:
         while not state.over:
             await asyncio.sleep(max(0.0, state.next_at - loop.time()))
             answer = await self._prober.ask(probe, self._target, state.times.timeout)
-            if not answer.success:
+            if answer.warning or not answer.success:
                 self._failed(self._target.spec["name"], state.kind, answer)
             if answer.errored:
                 state.postpone(loop.time() + state.times.period)

@@ -38,6 +38,8 @@ class Answer:
     """The runtime failed, which says nothing about the container."""
     responded: bool = False
     """An HTTP server answered with an error, which is enough for a hook."""
+    warning: bool = False
+    """A success that says nothing about the container: a redirect to another host."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,9 +125,12 @@ class Prober:
                     False, f"HTTP probe failed with statuscode: {response.status}", responded=True
                 )
             location = response.headers.get("Location") if response.status >= 300 else None
-            # A redirect to another host is a success, and is not followed.
-            if not location or urlsplit(urljoin(url, location)).hostname != urlsplit(url).hostname:
-                return Answer(True, body.decode(errors="replace"))
+            text = body.decode(errors="replace")
+            if not location:
+                return Answer(True, text)
+            if urlsplit(urljoin(url, location)).hostname != urlsplit(url).hostname:
+                text = f"Probe terminated redirects, Response body: {text}"
+                return Answer(True, text, warning=True)
             url = urljoin(url, location)
         return Answer(False, f"stopped after {REDIRECTS} redirects")
 

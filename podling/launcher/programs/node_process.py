@@ -146,4 +146,5 @@ def _kubelet_config(
         crash_loop=DelayRange(timings.restart_backoff, RESTART_BACKOFF_CAP),
         event_delay=EVENT_DELAY,
         settle_time=timings.settle_time,
+        report_unsettled=timings.report_unsettled,
     )

@@ -55,6 +55,13 @@ async def test_a_container_is_ready_when_it_was_seen_to_live_for_a_moment(idle_n
     await idle_node.until_ready()
 
 
+async def test_with_upstream_timings_a_pod_is_ready_as_soon_as_it_runs(idle_node: Node) -> None:
+    idle_node.changes = {"settle_time": 0.3, "report_unsettled": False}
+    await idle_node.ready()
+    await idle_node.create(pod())
+    assert condition(await idle_node.until_running(), "Ready") == "True"
+
+
 async def test_an_end_is_told_before_readiness_though_no_event_came(idle_node: Node) -> None:
     idle_node.changes = {"settle_time": 0.3}
     await idle_node.ready()

@@ -59,6 +59,10 @@ async def test_health_and_pods_are_told(ready_node: Node, asker: Asker) -> None:
     assert '"name":"web"' in body
 
 
+async def test_a_query_may_be_as_long_as_a_script(asker: Asker) -> None:
+    assert await asker.get(f"/healthz?command={'a' * 100_000}") == (200, "ok")
+
+
 async def test_metrics_are_told(talking_pod: Node, asker: Asker) -> None:
     status, text = await asker.get("/metrics")
     assert status == 200

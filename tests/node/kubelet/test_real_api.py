@@ -208,10 +208,11 @@ async def _registered(cluster: Cluster) -> bool:
 async def test_a_token_opens_what_its_owner_may_get(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "clusterrole", "scraper", "--verb=get", "--resource=nodes/metrics")
+    await kubectl("create", "clusterrole", "other", "--verb=get", "--resource=nodes/proxy")
     for name in ("scraper", "other"):
         await kubectl("create", "serviceaccount", name)
-    binding = ("--clusterrole=scraper", "--serviceaccount=default:scraper")
-    await kubectl("create", "clusterrolebinding", "scraper", *binding)
+        binding = (f"--clusterrole={name}", f"--serviceaccount=default:{name}")
+        await kubectl("create", "clusterrolebinding", name, *binding)
     scraper, other = [
         (await kubectl("create", "token", name)).strip() for name in ("scraper", "other")
     ]
@@ -225,6 +226,8 @@ async def test_a_token_opens_what_its_owner_may_get(cluster: Cluster) -> None:
 
         assert await status(scraper, "/metrics") == 200
         assert await status(other, "/metrics") == 403
+        assert await status(other, "/healthz") == 200
+        assert await status(other, "/exec/default/web/app?command=ls") == 403
         assert await status("stolen", "/metrics") == 401
         for path in ("/pods", "/containerLogs/default/web/app", "/exec/default/web/app?command=ls"):
             assert await status(scraper, path) == 403

@@ -73,7 +73,8 @@ async def test_redirects_are_followed_on_the_same_host(
     prober: Prober, web_port: int, to: str, good: bool
 ) -> None:
     probe = {"httpGet": {"port": web_port, "path": f"/?to={to}"}}
-    assert (await prober.ask(probe, target(), LIMIT)).success is good
+    answer = await prober.ask(probe, target(), LIMIT)
+    assert (answer.success, answer.warning) == (good, "//" in to)
 
 
 async def test_a_port_may_be_named_and_headers_given(prober: Prober, web_port: int) -> None:
