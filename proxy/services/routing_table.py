@@ -19,6 +19,8 @@ from typing import Literal, NamedTuple
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
+PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
+"""Of a Service that another proxy serves."""
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 AFFINITY_SECONDS = 10800
 """Upstream's default of sessionAffinityConfig.clientIP.timeoutSeconds."""
@@ -162,6 +164,7 @@ def read_service(service: Object) -> Service:
     spec = service.get("spec") or {}
     cluster_ips = _addresses(spec.get("clusterIPs") or [spec.get("clusterIP")])
     proxied = bool(cluster_ips) and spec.get("type") != "ExternalName"
+    proxied = proxied and PROXY_NAME_LABEL not in meta.labels(service)
     ports = map(_read_port, spec.get("ports") or ())
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     ranges = spec.get("loadBalancerSourceRanges") or ()

@@ -52,6 +52,12 @@ def test_a_service_without_endpoints_has_an_empty_route() -> None:
     assert build([service()], [])[WEB].ready == ()
 
 
+def test_a_service_of_another_proxy_has_no_route() -> None:
+    foreign = service()
+    foreign["metadata"]["labels"] = {"service.kubernetes.io/service-proxy-name": "mesh"}
+    assert build([foreign], []) == {}
+
+
 def test_slices_of_other_services_and_namespaces_do_not_count() -> None:
     other = endpoint_slice([endpoint("127.23.65.2")])
     other["metadata"]["namespace"] = "elsewhere"
