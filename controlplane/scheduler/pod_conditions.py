@@ -73,20 +73,13 @@ class PodConditions:
 def plan_patch(pod: Object, reason: str, message: str, now: float) -> Object | None:
     """The patch of the pod's status, or None if it says so already. `now`: wall clock seconds."""
     found = conditions.of(pod, POD_SCHEDULED) or {}
-    if (found.get("status"), found.get("reason"), found.get("message")) == (
-        conditions.FALSE,
-        reason,
-        message,
-    ):
+    condition: Object = {"status": conditions.FALSE, "reason": reason, "message": message}
+    if generation := meta.generation(pod):
+        condition["observedGeneration"] = generation
+    if condition.items() <= found.items():
         return None
     changed = timestamps.format_time(now)
     if found.get("status") == conditions.FALSE:
         changed = found.get("lastTransitionTime", changed)
-    condition = {
-        "type": POD_SCHEDULED,
-        "status": conditions.FALSE,
-        "reason": reason,
-        "message": message,
-        "lastTransitionTime": changed,
-    }
+    condition |= {"type": POD_SCHEDULED, "lastTransitionTime": changed}
     return {"metadata": {"uid": meta.uid(pod)}, "status": {"conditions": [condition]}}

@@ -7,6 +7,7 @@ subresource; those of `Update` to an apiVersion too. Entries are never changed i
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+import orjson
 from msgspec import Struct
 
 from podling.kube.objects import meta
@@ -57,7 +58,8 @@ class Writer(Struct, frozen=True):
         if time:
             entry["time"] = time
         entry["fieldsType"] = "FieldsV1"
-        entry["fieldsV1"] = fields
+        # Sorted as upstream's: Go clients keep the set as bytes, and compare those.
+        entry["fieldsV1"] = orjson.loads(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
         if self.subresource:
             entry["subresource"] = self.subresource
         return entry

@@ -8,6 +8,7 @@ records in the catalogue. Source: the Kubernetes document "API concepts: discove
 apidiscovery.k8s.io/v2 and meta/v1 APIResourceList.
 """
 
+import base64
 import hashlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -169,7 +170,7 @@ def _names(names: Names) -> Object:
 
 
 def _resource(resource: Resource) -> Object:
-    return {
+    shown: Object = {
         "name": resource.kind.plural,
         "singularName": resource.names.singular,
         "namespaced": resource.kind.namespaced,
@@ -177,6 +178,20 @@ def _resource(resource: Resource) -> Object:
         "verbs": list(resource.verbs),
         **_names(resource.names),
     }
+    if resource.is_stored:
+        shown["storageVersionHash"] = _storage_version_hash(resource.stored.kind)
+    return shown
+
+
+def _storage_version_hash(kind: Kind) -> str:
+    """Changes with the version that is stored; storage migrators watch it.
+
+    >>> from podling.kube.kinds import POD
+    >>> _storage_version_hash(POD)
+    'xPOwRZ+Yhw8='
+    """
+    digest = hashlib.sha256(f"{kind.group}/{kind.version}/{kind.kind}".encode()).digest()
+    return base64.b64encode(digest[:8]).decode()
 
 
 def _subresource(kind: Kind, part: Subresource) -> Object:

@@ -288,12 +288,13 @@ def _operation(
     patches: Iterable[PatchType],
 ) -> Object:
     operation: Object = {
-        "parameters": [_query(name, type_) for name, type_ in parameters.items()],
         "responses": {"200": {"description": "OK", "content": {JSON: _reference(answer)}}},
         "x-kubernetes-action": action,
         # A single object here; in the schemas it is a list.
         "x-kubernetes-group-version-kind": gvk,
     }
+    if parameters:
+        operation["parameters"] = [_query(name, type_) for name, type_ in parameters.items()]
     if action == "patch":
         content = {patch.value: _reference(_PATCH) for patch in patches}
         operation["requestBody"] = {"required": True, "content": content}

@@ -8,7 +8,7 @@ of discovery are in the Kubernetes document "Kubernetes API concepts: aggregated
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, StrEnum
 from functools import lru_cache
 
@@ -60,6 +60,9 @@ class Accepted:
     shape: Shape = Shape.PLAIN
     version: str = ""
     """Version of the shape's group: `v1` of `meta.k8s.io`, say."""
+    untyped_items: bool = False
+    """Of a PartialObjectMetadataList in JSON for a client that prefers protobuf: as there, items
+    have no kind and apiVersion, and so equal what the client gets one by one."""
 
     @property
     def content_type(self) -> str:
@@ -111,7 +114,10 @@ def negotiate(
     if not found:
         raise errors.NotAcceptable(accepted=list(media_types))
     alike = [accepted for accepted in found if accepted.shape is found[0].shape]
-    return next((one for one in alike if one.media_type != PROTOBUF), found[0])
+    best = next((one for one in alike if one.media_type != PROTOBUF), found[0])
+    if best.shape is Shape.PARTIAL_LIST and best is not found[0]:
+        return replace(best, untyped_items=True)
+    return best
 
 
 def body_type(content_type: str) -> str:

@@ -198,6 +198,8 @@ def _converted(form: Form, values: Iterable[bytes]) -> Iterator[bytes]:
 def _partial_items(form: Form, values: Iterable[bytes]) -> Iterator[bytes]:
     for chunk in _chunks(values, SHAPED_PIECE):
         partial = [tables.partial_object(obj, form.api_version) for obj in form.decode_all(chunk)]
+        if form.accepted.untyped_items:
+            partial = [{"metadata": each["metadata"]} for each in partial]
         yield orjson.dumps(partial)[1:-1]
 
 
@@ -264,7 +266,10 @@ class _Frames:
         form = self.form
         if form.is_stored and form.accepted.media_type == JSON:
             return watch_frames.encode(change, value)
-        shown = obj = form.decode(value)
+        return self._shaped(change, form.decode(value))
+
+    def _shaped(self, change: str, obj: Object) -> bytes:
+        form, shown = self.form, obj
         if form.accepted.shape is Shape.TABLE:
             shown = _table(form, [obj], with_columns=self.with_columns)
             shown["metadata"] = {"resourceVersion": obj["metadata"]["resourceVersion"]}
@@ -281,14 +286,10 @@ class _Frames:
         metadata: Object = {"resourceVersion": str(revision)}
         if end_of_state:
             metadata["annotations"] = {INITIAL_EVENTS_END: "true"}
-        kind, api_version = self.form.resource.kind.kind, self.form.resource.kind.api_version
-        if self.form.accepted.shape is not Shape.PLAIN:
-            kind, api_version = self.form.accepted.shape.value, self.form.api_version
         # Typed clients decode a bookmark as the object they watch, so it has that kind.
-        obj: Object = {"kind": kind, "apiVersion": api_version, "metadata": metadata}
-        if self.form.accepted.shape is Shape.TABLE:
-            obj |= {"columnDefinitions": [], "rows": []}
-        return self._event(watch_frames.BOOKMARK, obj)
+        kind = self.form.resource.kind
+        obj = {"kind": kind.kind, "apiVersion": kind.api_version, "metadata": metadata}
+        return self._shaped(watch_frames.BOOKMARK, obj)
 
     def error(self, error: ApiError) -> bytes:
         return self._event(watch_frames.ERROR, error.to_status())

@@ -106,12 +106,12 @@ class RequestHandler:
     async def _answer(self, request: ApiRequest, route: Route, body: Body | None) -> ApiResponse:
         if request.refusal is not None:
             raise request.refusal
-        if not route.is_resource:
-            await self.authorize(request, route)
-            return await self._paths.handle(request, route)
         # The query of a proxied request is its backend's, and a watch has `timeoutSeconds`.
         query = {} if route.subresource == "proxy" or route.verb == "watch" else request.query
         seconds = options.timeout(query, REQUEST_SECONDS)
+        if not route.is_resource:
+            await self.authorize(request, route)
+            return await self._paths.handle(request, route)
         with self._in_flight.admitted(route.verb, request.user):
             try:
                 with self._deadlines.timeout(seconds):

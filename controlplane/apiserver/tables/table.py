@@ -34,7 +34,7 @@ def table(
         "apiVersion": api_version,
         "metadata": {},
         "columnDefinitions": (
-            [column.definition() for column in printer.columns] if with_columns else []
+            [column.definition() for column in printer.columns] if with_columns else None
         ),
         "rows": [_row(printer, obj, include_object, now, api_version) for obj in objects],
     }

@@ -38,3 +38,9 @@ def test_another_message_is_no_transition() -> None:
 def test_what_is_written_already_is_not_written_again() -> None:
     found = waiting(reason="Unschedulable", message="same")
     assert plan_patch(found, "Unschedulable", "same", 10.0) is None
+
+
+def test_the_verdict_names_the_generation_that_was_judged() -> None:
+    pod = waiting()
+    pod["metadata"]["generation"] = 2
+    assert condition(plan_patch(pod, "Unschedulable", "no room", 10.0))["observedGeneration"] == 2

@@ -230,6 +230,9 @@ async def test_a_list_is_reduced_to_metadata(api: Api) -> None:
     assert listed["kind"] == "PartialObjectMetadataList"
     assert [item["kind"] for item in listed["items"]] == ["PartialObjectMetadata"] * 2
     assert "data" not in listed["items"][0]
+    as_client_go = f"{PARTIAL.replace('json', 'vnd.kubernetes.protobuf')},{PARTIAL}"
+    listed = (await api.get(CONFIG_MAPS, accept=as_client_go)).json
+    assert list(listed["items"][0]) == ["metadata"]
 
 
 async def test_a_long_list_is_written_in_pieces_and_whole(api: Api) -> None:
