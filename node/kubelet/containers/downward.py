@@ -52,8 +52,8 @@ def field_value(pod: Object, path: str, facts: PodFacts) -> str:
 def resource_value(pod: Object, reference: Object, container_name: str, facts: PodFacts) -> str:
     """The value of a `resourceFieldRef`, in units of its divisor, rounded up.
 
-    A limit that is not set is the node's allocatable amount, a request that is not set the limit,
-    if that is set, and otherwise 0.
+    A limit that is not set is the pod's, or else the node's allocatable amount; a request that is
+    not set is the limit, if that is set, and otherwise 0.
     """
     name = reference.get("containerName") or container_name
     spec = pod_spec.container(pod, name)
@@ -65,7 +65,8 @@ def resource_value(pod: Object, reference: Object, container_name: str, facts: P
     resources = spec.get("resources", {})
     limit = resources.get("limits", {}).get(resource)
     if section == "limits":
-        amount = limit or facts.allocatable.get(resource, "0")
+        of_pod = pod["spec"].get("resources", {}).get("limits", {}).get(resource)
+        amount = limit or of_pod or facts.allocatable.get(resource, "0")
     else:
         amount = resources.get("requests", {}).get(resource) or limit or "0"
     divisor = quantity.parse(reference.get("divisor") or "1") or quantity.parse("1")

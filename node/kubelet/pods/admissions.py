@@ -9,6 +9,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.qos import qos_class
 from podling.node.kubelet.planning import admission, resize, sysctls
 from podling.node.kubelet.planning.admission import Rejection
 
@@ -27,6 +28,8 @@ class Admissions:
         self._name = node_name
         self._reserved = admission.Reservations()
         self._allocations: dict[str, resize.Allocation] = {}
+        self._pending: dict[str, tuple[Object, Rejection]] = {}
+        """Resizes that wait, by the pod's uid; the oldest first."""
         self.refusal: Rejection | None = None
         """Why the node takes no pod at all for now."""
 
@@ -61,15 +64,34 @@ class Admissions:
     def resize(self, pod: Object) -> Rejection | None:
         """Allocate what an admitted pod desires now, or say why not."""
         node = self._node.get(self._name) or {}
-        rejection = admission.check_resize(pod, node, self._reserved)
+        rejection = admission.check_resize(pod, node, self._reserved) or self._give_way(pod, node)
         if rejection is None:
             self._take(pod)
+            self.cancel_resize(meta.uid(pod))
+        else:
+            self._pending[meta.uid(pod)] = pod, rejection
         return rejection
+
+    def cancel_resize(self, uid: str) -> None:
+        """The pod waits for no room any more."""
+        self._pending.pop(uid, None)
 
     def release(self, uid: str) -> None:
         """The pod needs nothing any more."""
         self._allocations.pop(uid, None)
         self._reserved.remove(uid)
+        self.cancel_resize(uid)
+
+    def _give_way(self, pod: Object, node: Object) -> Rejection | None:
+        """A resize that waits goes on waiting while one that comes before it fits, too."""
+        if meta.uid(pod) not in self._pending:
+            return None
+        for other in sorted((each for each, _ in self._pending.values()), key=_resize_order):
+            if meta.uid(other) == meta.uid(pod):
+                break
+            if admission.check_resize(other, node, self._reserved) is None:
+                return self._pending[meta.uid(pod)][1]
+        return None
 
     def _take(self, pod: Object) -> None:
         self._allocations[meta.uid(pod)] = resize.desired(pod)
@@ -77,3 +99,7 @@ class Admissions:
 
     def _check(self, pod: Object, node: Object) -> Rejection | None:
         return admission.check(pod, node, self._reserved)
+
+
+def _resize_order(pod: Object) -> tuple[int, bool]:
+    return -(pod["spec"].get("priority") or 0), qos_class(pod["spec"]) != "Guaranteed"

@@ -4,6 +4,7 @@ import contextlib
 from collections.abc import Callable
 from dataclasses import replace
 
+from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import linux_resources
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
@@ -44,6 +45,8 @@ class PodResizer:
             else:
                 self._wake_after(RETRY_SECONDS)
                 pod = resize.with_allocation(pod, allocation)
+        else:
+            self._tools.admissions.cancel_resize(meta.uid(pod))
         if pending != self.state.pending:
             self.state = replace(self.state, pending=pending)
             if pending is not None:

@@ -113,9 +113,11 @@ def status(report: NodeReport, previous: Object, now: float) -> Object:
     """The status to report; `previous` is what the API has."""
     machine = report.machine
     addresses = [{"type": "InternalIP", "address": address} for address in report.addresses]
+    # Administrators advertise extended resources by patching the capacity.
+    advertised = previous.get("capacity") or {}
     found: Object = {
-        "capacity": dict(report.capacity),
-        "allocatable": dict(report.allocatable),
+        "capacity": {**advertised, **report.capacity},
+        "allocatable": {**advertised, **report.allocatable},
         "addresses": [*addresses, {"type": "Hostname", "address": report.name}],
         "conditions": _conditions(report, previous, now),
         "nodeInfo": {

@@ -149,6 +149,8 @@ class NodeStatus:
         new = node_object.status(report, old, now)
         if not node_object.differs(old, new) and now - self._reported_at < self._interval:
             return
+        withdrawn = dict.fromkeys(old.get("allocatable") or ())
+        new["allocatable"] = withdrawn | new["allocatable"]
         # The resourceVersion guards conditions that other clients wrote.
         patch = {
             "metadata": {"resourceVersion": meta.resource_version(node)},

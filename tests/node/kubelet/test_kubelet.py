@@ -481,3 +481,15 @@ async def test_a_changed_image_restarts_the_container_with_it(ready_node: Node) 
         "the replacement",
     )
     assert ready_node.runtime.container("web", "app").config.image.image == "app:2"
+
+
+async def test_an_extended_resource_is_allocatable_while_it_is_advertised(ready_node: Node) -> None:
+    for amount in ("4", None):
+        patch = {"status": {"capacity": {"example.com/dongle": amount}}}
+        await ready_node.client.patch(kinds.NODE, NODE, patch, subresource="status")
+
+        async def followed(amount: str | None = amount) -> bool:
+            status = (await ready_node.client.get(kinds.NODE, NODE))["status"]
+            return bool(status["allocatable"].get("example.com/dongle") == amount)
+
+        await ready_node.until(followed, "allocatable to follow capacity")
