@@ -99,18 +99,37 @@ class ObjectLists:
             await self.catch_up(exact)
         else:
             await self.catch_up_for(options.resource_version)
+        try:
+            return await self._page_at(resource, selection, Position(exact, start), options.limit)
+        except Compacted as error:
+            if not options.continue_token:
+                text = "The resourceVersion for the provided list is too old."
+                raise errors.Expired(text) from error
+            resume = Position(INCONSISTENT, start)
+            raise ContinueExpired(continue_tokens.encode(resume, selection.prefix)) from error
+        except FutureRevision as error:
+            raise errors.too_large_resource_version(exact, self._cache.revision) from error
+
+    async def _page_at(
+        self, resource: Resource, selection: Selection, position: Position, limit: int
+    ) -> Page:
+        """Revision 0 is the cache's. Raises Compacted and FutureRevision."""
+        start = position.start
+        if 0 < position.revision < self._cache.revision:
+            # The cache may still have a revision that is compacted; only the store knows.
+            await self._storage.list(start, start + b"\0", revision=position.revision)
         await self._cache.encoded(resource)
         cache = self._cache.of(resource)
-        revision = exact or self._cache.revision
-        if cache.changed <= revision <= self._cache.revision:
-            if selection.is_whole and options.limit:
-                shown, remaining = cache.page(selection.prefix, start, options.limit)
-                if not remaining:
-                    return Page(shown, revision)
-                return Page(shown, revision, _token(revision, shown[-1], selection), remaining)
-            snapshot = cache.snapshot(selection.prefix, start, selection.labels)
-            return await self._from_snapshot(snapshot, selection, revision, options.limit)
-        return await self._from_store(resource, selection, Position(revision, start), options)
+        revision = position.revision or self._cache.revision
+        if not cache.changed <= revision <= self._cache.revision:
+            return await self._from_store(resource, selection, Position(revision, start), limit)
+        if selection.is_whole and limit:
+            shown, remaining = cache.page(selection.prefix, start, limit)
+            if not remaining:
+                return Page(shown, revision)
+            return Page(shown, revision, _token(revision, shown[-1], selection), remaining)
+        snapshot = cache.snapshot(selection.prefix, start, selection.labels)
+        return await self._from_snapshot(snapshot, selection, revision, limit)
 
     async def select(self, resource: Resource, namespace: str, options: ListOptions) -> Selection:
         """The parsed selection. Raises errors.BadRequest for invalid selectors."""
@@ -170,46 +189,27 @@ class ObjectLists:
         return position.start, position.revision
 
     async def _from_store(
-        self, resource: Resource, selection: Selection, position: Position, options: ListOptions
+        self, resource: Resource, selection: Selection, position: Position, limit: int
     ) -> Page:
-        try:
-            entries: list[Encoded] = []
-            async for entry in self._read_past(resource, selection, position):
-                if options.limit and len(entries) == options.limit:
-                    token = _token(position.revision, entries[-1], selection)
-                    return Page(entries, position.revision, token)
-                entries.append(entry)
-            return Page(entries, position.revision)
-        except Compacted as error:
-            if not options.continue_token:
-                raise errors.Expired(
-                    "The resourceVersion for the provided list is too old."
-                ) from error
-            resume = Position(INCONSISTENT, position.start)
-            raise ContinueExpired(continue_tokens.encode(resume, selection.prefix)) from error
-        except FutureRevision as error:
-            raise errors.too_large_resource_version(
-                position.revision, self._cache.revision
-            ) from error
-
-    async def _read_past(
-        self, resource: Resource, selection: Selection, position: Position
-    ) -> AsyncIterator[Encoded]:
         """What is selected in the store as of a revision, from a key on."""
-        start, end = position.start, prefix_end(selection.prefix)
+        revision, start, end = position.revision, position.start, prefix_end(selection.prefix)
         turn = self._heavy.turn()
+        entries: list[Encoded] = []
         while True:
-            page = await self._storage.list(
-                start, end, limit=STORE_PAGE, revision=position.revision
-            )
-            for kv in page.kvs:
+            read = await self._storage.list(start, end, limit=STORE_PAGE, revision=revision)
+            for index, kv in enumerate(read.kvs):
                 await turn.step()
                 entry = encode(resource, kv)
-                if selection.matches(entry):
-                    yield entry
-            if page.total <= len(page.kvs):
-                return
-            start = page.kvs[-1].key + b"\0"
+                if not selection.matches(entry):
+                    continue
+                if limit and len(entries) == limit:
+                    token = _token(revision, entries[-1], selection)
+                    remaining = read.total - index if selection.is_whole else None
+                    return Page(entries, revision, token, remaining)
+                entries.append(entry)
+            if read.total <= len(read.kvs):
+                return Page(entries, revision)
+            start = read.kvs[-1].key + b"\0"
 
     async def _from_snapshot(
         self, snapshot: Snapshot, selection: Selection, revision: int, limit: int

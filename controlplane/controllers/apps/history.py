@@ -71,8 +71,8 @@ def expired(
 
 def _new(owner: Object, data: Object, revision: int, hash_label: str) -> Object:
     collisions = (owner.get("status") or {}).get("collisionCount") or 0
-    text = orjson.dumps(data, option=orjson.OPT_SORT_KEYS) + str(collisions).encode()
-    number = int.from_bytes(hashlib.sha256(text).digest()[:4], "big")
+    text = orjson.dumps(data, option=orjson.OPT_SORT_KEYS)
+    number = int.from_bytes(hashlib.sha256(b"%b%d" % (text, collisions)).digest()[:4], "big")
     spelled = generated_names.spelled(number)
     return {
         "apiVersion": kinds.CONTROLLER_REVISION.api_version,
@@ -84,7 +84,7 @@ def _new(owner: Object, data: Object, revision: int, hash_label: str) -> Object:
             "annotations": dict(meta.annotations(owner)),
             "ownerReferences": [meta.controller_reference(owner)],
         },
-        "data": data,
+        "data": orjson.loads(text),  # sorted: kubectl compares its bytes with a template's
         "revision": revision,
     }
 

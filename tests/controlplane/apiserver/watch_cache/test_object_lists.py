@@ -160,6 +160,23 @@ async def test_an_expired_page_says_how_to_go_on(api: Api) -> None:
     assert names(rest) == ["c3"]
 
 
+async def test_a_token_expires_also_if_nothing_of_its_kind_has_changed(api: Api) -> None:
+    await fill(api, 4)
+    token = (await api.get(f"{CONFIG_MAPS}?limit=2")).json["metadata"]["continue"]
+    await api.create(PODS, pod("other"))
+    await api.storage.compact(await api.reached())
+    assert (await api.get(f"{CONFIG_MAPS}?limit=2&continue={token}")).status == 410
+
+
+async def test_a_page_of_the_past_counts_what_remains(api: Api) -> None:
+    await fill(api, 5)
+    token = (await api.get(f"{CONFIG_MAPS}?limit=1")).json["metadata"]["continue"]
+    await api.delete(f"{CONFIG_MAPS}/c4")
+    await api.reached()
+    page = (await api.get(f"{CONFIG_MAPS}?limit=1&continue={token}")).json
+    assert page["metadata"]["remainingItemCount"] == 3
+
+
 async def test_a_token_does_not_lead_out_of_its_range(api: Api) -> None:
     text = orjson.dumps({"v": "meta.k8s.io/v1", "rv": 2, "start": "../../secrets/"})
     token = base64.urlsafe_b64encode(text).decode()

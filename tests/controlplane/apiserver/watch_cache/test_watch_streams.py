@@ -160,6 +160,13 @@ async def test_a_watch_shows_tables_with_columns_once(api: Api) -> None:
     assert [table["rows"][0]["cells"][0] for table in (first, second)] == ["a", "b"]
 
 
+async def test_the_end_of_the_initial_events_is_a_row_of_a_table(api: Api) -> None:
+    watch = await api.watch(f"{CONFIG_MAPS}?{WATCH_LIST}", accept=TABLE)
+    ((_, bookmark),) = await watch.events(1)
+    (row,) = bookmark["rows"]
+    assert row["object"]["metadata"]["annotations"] == {"k8s.io/initial-events-end": "true"}
+
+
 async def test_a_watch_shows_metadata_only(api: Api) -> None:
     watch = await api.watch(f"{CONFIG_MAPS}?{WATCH_LIST}", accept=PARTIAL)
     await api.create(CONFIG_MAPS, config_map("a", {"k": "v"}))
