@@ -38,6 +38,7 @@ from podling.controlplane.apiserver.registry.admission import AdmissionChain, Ad
 from podling.controlplane.apiserver.registry.admission_plugins import (
     DefaultTolerationSeconds,
     NamespaceLifecycle,
+    PodResizeValidator,
 )
 from podling.controlplane.apiserver.registry.class_plugins import Priority, RuntimeClass
 from podling.controlplane.apiserver.registry.existing import Existing
@@ -318,6 +319,7 @@ class ApiCore:
                 self._existing(STORAGE_CLASS)
             ),
             "StorageObjectInUseProtection": StorageObjectInUseProtection(),
+            "PodResizeValidator": PodResizeValidator(self._existing(NODE)),
             "RuntimeClass": RuntimeClass(self._existing(RUNTIME_CLASS)),
             "DefaultStorageClass": DefaultClass(
                 PERSISTENT_VOLUME_CLAIM, self.cache, self.catalogue

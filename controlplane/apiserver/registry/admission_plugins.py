@@ -7,14 +7,16 @@ DefaultTolerationSeconds.
 from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
 from podling.controlplane.apiserver.registry.existing import Existing
 from podling.kube.kinds import NAMESPACE, POD
-from podling.kube.objects import errors, meta
+from podling.kube.objects import errors, meta, pod_resources, resource_lists
 from podling.kube.objects.meta import Object
+from podling.kube.objects.quantity import Quantity
 
 PLUGINS = frozenset(
     {
         "DefaultIngressClass", "DefaultStorageClass", "DefaultTolerationSeconds", "LimitRanger",
-        "NamespaceLifecycle", "NodeRestriction", "PersistentVolumeClaimResize", "Priority",
-        "ResourceQuota", "RuntimeClass", "ServiceAccount", "StorageObjectInUseProtection",
+        "NamespaceLifecycle", "NodeRestriction", "PersistentVolumeClaimResize",
+        "PodResizeValidator", "Priority", "ResourceQuota", "RuntimeClass", "ServiceAccount",
+        "StorageObjectInUseProtection",
     }
 )  # fmt: skip
 """The names by which they can be left out."""
@@ -110,3 +112,34 @@ def _tolerates(toleration: Object, taint: str) -> bool:
         None,
         "",
     )
+
+
+class PodResizeValidator:
+    """A pod is not resized to more than its node has."""
+
+    applies_to = (POD,)
+
+    def __init__(self, nodes: Existing) -> None:
+        self._nodes = nodes
+
+    async def mutate(self, admission: Admission) -> None:
+        pass
+
+    async def validate(self, admission: Admission) -> None:
+        if admission.subresource != "resize" or admission.obj is None or admission.old is None:
+            return
+        spec = admission.obj["spec"]
+        if not spec.get("nodeName") or spec == admission.old["spec"]:
+            return
+        node = await self._nodes.find(spec["nodeName"]) or {}
+        has = resource_lists.parse(node.get("status", {}).get("allocatable"))
+        wants = pod_resources.charged({"spec": spec}, pod_resources.REQUESTS)
+        lacking = [
+            f"{name}, requested: {amount(wants[name])}, allocatable: {amount(has[name])}"
+            for name, amount in (("cpu", Quantity.milli_value), ("memory", Quantity.value))
+            if name in wants and name in has and wants[name] > has[name]
+        ]
+        if lacking:
+            text = f"node didn't have enough allocatable resources: {'; '.join(lacking)}"
+            causes = [{"reason": "NodeCapacity"}]
+            raise errors.Forbidden(kind=POD, name=admission.name, message=text, causes=causes)

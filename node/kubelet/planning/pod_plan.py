@@ -316,9 +316,9 @@ def _held(view: PodView, name: str, now: float, result: PodPlan) -> bool:
 def _leftovers(view: PodView) -> list[str]:
     """Ended containers but the newest two of each name: the current one and its `lastState`."""
     seen: Counter[str] = Counter()
-    old = []
+    old, kept = [], (view.restart_trigger, view.first_restarted)
     for container in view.runtime.containers:
         seen[container.name] += 1
-        if seen[container.name] > 2 and container.ended and container is not view.restart_trigger:
+        if seen[container.name] > 2 and container.ended and container not in kept:
             old.append(container.id)
     return old

@@ -121,12 +121,29 @@ class PodView:
         triggers = [each for each in self.runtime.containers if self._restarts_all(each)]
         return max(triggers, key=lambda each: each.finished_at, default=None)
 
+    @cached_property
+    def first_restarted(self) -> Container | None:
+        """The run of the first init container with which that restart began, once it has."""
+        trigger, init = self.restart_trigger, pod_spec.init_containers(self.pod)
+        if trigger is None or not init:
+            return None
+        runs = self.runtime.of(init[0]["name"])
+        later = [each for each in runs if each.created_at > trigger.finished_at]
+        return min(later, key=lambda each: each.created_at, default=None)
+
     def superseded(self, container: Container) -> bool:
         """Whether it counts no more: all containers were restarted since, or it for a resize."""
         if container.id in self.resize.restarted and self.stop_reason is None:
             return container.ended
         trigger = self.restart_trigger
-        if trigger is None or container.created_at > trigger.finished_at:
+        if trigger is None:
+            return False
+        if pod_spec.init_containers(self.pod):
+            # One that was being started when the trigger ended has not waited for them again.
+            first = self.first_restarted
+            if first is not None and container.created_at >= first.created_at:
+                return False
+        elif container.created_at > trigger.finished_at:
             return False
         return any(spec["name"] == container.name for spec in pod_spec.all_containers(self.pod))
 

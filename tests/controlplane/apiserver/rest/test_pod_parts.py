@@ -88,6 +88,17 @@ async def test_a_resize_keeps_to_its_bounds(api: Api, resources: Object, message
     assert (reply.status, message in reply.json["message"]) == (422, True), reply.json["message"]
 
 
+async def test_a_pod_is_not_resized_beyond_its_node(api: Api) -> None:
+    node = {"metadata": {"name": "n"}, "status": {"capacity": {"cpu": "150m"}}}
+    await api.create("/api/v1/nodes", {"apiVersion": "v1", "kind": "Node", **node})
+    main = {"name": "main", "image": "busybox", "resources": BURSTABLE}
+    await api.create(PODS, pod("a", containers=[main], nodeName="n"))
+    reply = await api.patch(f"{PODS}/a/resize", limited("151m"), "strategic-merge-patch")
+    assert (reply.status, reply.json["details"]["causes"]) == (403, [{"reason": "NodeCapacity"}])
+    reply = await api.patch(f"{PODS}/a/resize", limited("150m"), "strategic-merge-patch")
+    assert reply.status == 200
+
+
 async def test_a_node_that_cannot_resize_is_not_asked_to(api: Api) -> None:
     main = {"name": "main", "image": "busybox", "resources": BURSTABLE}
     await api.create(PODS, pod("a", containers=[main]))

@@ -228,3 +228,14 @@ def test_a_container_that_was_removed_before_it_ever_ran_is_not_lost() -> None:
     waiting = {"name": "app", "containerID": "x://1", "state": {"waiting": {}}, "restartCount": 0}
     once = pod(restartPolicy="Never", status={"containerStatuses": [waiting]})
     assert plan(view(once, sandbox()), NOW).start == [Start("app", 0)]
+
+
+def test_restarting_all_includes_a_container_that_was_being_started_meanwhile() -> None:
+    rule = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}
+    first = container_spec(restartPolicy="Never", restartPolicyRules=[rule])
+    three = pod(first, container_spec("late"), initContainers=[container_spec("setup")])
+    before = sandbox(), exited("setup"), exited(code=42)
+    result = plan(view(three, *before, running("late", created_at=NOW - 4)), NOW)
+    assert ([kill.name for kill in result.kill], result.start) == (["late"], [])
+    again = exited("setup", 1, created_at=NOW - 3), running("late", 1, created_at=NOW - 2)
+    assert plan(view(three, *before, *again), NOW).kill == []
