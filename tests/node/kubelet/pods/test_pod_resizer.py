@@ -78,10 +78,13 @@ async def test_only_a_resource_whose_policy_says_so_restarts_the_container(small
 async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(small: Node) -> None:
     await small.create(pod(app(sized("1")), name="other"))
     await small.until_running("other")
-    await resize(small, sized("3"))
-    await until_reason(small, PENDING, "Infeasible")
     await small.stop_kubelet()
     await resize(small, sized("2"))
+    before, small.changes = small.changes, {"capacity": {"cpu": "1500m"}}
+    await small.ready()
+    await until_reason(small, PENDING, "Infeasible")
+    await small.stop_kubelet()
+    small.changes = before
     await small.ready()
     status = await until_reason(small, PENDING, "Deferred")
     assert (status["allocatedResources"]["cpu"], quota(small)) == ("500m", 50_000)
