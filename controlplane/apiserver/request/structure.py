@@ -59,3 +59,16 @@ def accept(
     if findings.errors and not partial:
         raise errors.Invalid(kind=kind, name=meta.name(obj), errors=findings.errors)
     return [*findings.dropped, *(() if validation == IGNORE else wrong)]
+
+
+def ignoring_spec(check: Check, obj: Object) -> Findings:
+    """`check` for a write of the status, which keeps the stored spec: an invalid one is dropped.
+
+    Typed clients send the zero value of a spec along with a status.
+    """
+    findings = check(obj)
+    others = [error for error in findings.errors if error.field.partition(".")[0] != "spec"]
+    if len(others) < len(findings.errors) and not findings.type_errors:
+        findings.errors = others
+        obj["spec"] = {}
+    return findings

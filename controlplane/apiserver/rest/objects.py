@@ -31,7 +31,12 @@ from podling.controlplane.apiserver.request.options import (
     write_options,
 )
 from podling.controlplane.apiserver.request.routes import Route
-from podling.controlplane.apiserver.request.structure import Check, Undecodable, accept
+from podling.controlplane.apiserver.request.structure import (
+    Check,
+    Undecodable,
+    accept,
+    ignoring_spec,
+)
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import list_responses, rendering
 from podling.controlplane.apiserver.rest.converted_watch import ConvertedWatch, Judge, StoredFrames
@@ -249,7 +254,7 @@ class RestObjects:
                 live, _loads(body), resource.schema, options.field_manager, now, options.force,
                 subresource, reset,
             )  # fmt: skip
-            return _accept(resource, merged, call, ())
+            return _accept(request, merged, call, ())
 
         return await self._upsert(request, change, call)
 
@@ -293,7 +298,7 @@ class RestObjects:
         def change(old: Object) -> Object:
             new = patching.apply(resource.kind, patch, resource.from_stored(old), name)
             try:
-                return _accept(resource, new, call, patch.duplicates)
+                return _accept(request, new, call, patch.duplicates)
             except Undecodable as error:
                 # The patch could be read; what it makes of the object is not valid.
                 shown = request.http.body[:SHOWN_MAX].decode(errors="replace")
@@ -353,7 +358,7 @@ class RestObjects:
         """The object in the request, in the form that is stored."""
         decoded = await self.decoded(request, call)
         return await self._heavy.run(
-            call.weight, _accept, request.resource, decoded.obj, call, decoded.duplicates
+            call.weight, _accept, request, decoded.obj, call, decoded.duplicates
         )
 
     async def decoded(self, request: ObjectRequest, call: Call) -> Decoded:
@@ -378,16 +383,15 @@ class RestObjects:
         return delete_options(request.http.query, given)
 
 
-def _accept(resource: Resource, obj: Object, call: Call, duplicates: Sequence[str]) -> Object:
+def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequence[str]) -> Object:
     """The object in the version that is stored. Raises for a structure that is not the kind's."""
-    kind = resource.kind
+    resource, kind = request.resource, request.kind
     _check_kind(kind, obj)
+    check: Check = resource.structure.check
+    if request.route.subresource == "status":
+        check = partial(ignoring_spec, check)
     found = accept(
-        kind,
-        resource.structure.check,
-        obj,
-        validation=call.options.field_validation,
-        duplicates=duplicates,
+        kind, check, obj, validation=call.options.field_validation, duplicates=duplicates
     )
     call.warn(found)
     return resource.to_stored(obj)

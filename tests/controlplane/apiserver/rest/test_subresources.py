@@ -7,6 +7,7 @@ from podling.kube.kinds import REPLICATION_CONTROLLER, STATEFUL_SET, Kind
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import PODS, Api, pod
 from tests.controlplane.apiserver.catalogue import CATALOGUE
+from tests.controlplane.apiserver.custom_resources.definitions import definition
 from tests.controlplane.apiserver.smallest import smallest
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -211,3 +212,18 @@ async def test_an_approval_changes_the_decision_and_nothing_else(api: Api) -> No
     assert refused.status == 422
     assert "Approved and Denied conditions are mutually exclusive" in refused.json["message"]
     assert (await api.get(f"{requests}/a/approval")).json["status"]["conditions"] == [found]
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [each.kind for each in CATALOGUE if "status" in each.subresources],
+    ids=lambda kind: f"{kind.kind}.{kind.version}",
+)
+async def test_a_write_of_the_status_ignores_the_spec(api: Api, kind: Kind) -> None:
+    namespace = "default" if kind.namespaced else ""
+    obj = definition() if kind == kinds.CUSTOM_RESOURCE_DEFINITION else smallest(kind)
+    made = await api.create(kind.path(namespace), obj)
+    path = f"{kind.path(namespace, made['metadata']['name'])}/status"
+    for spec in (None, dict.fromkeys(made.get("spec", ()))):
+        reply = await api.patch(path, {"spec": spec})
+        assert (reply.status, reply.json.get("spec")) == (200, made.get("spec")), reply.body
