@@ -174,8 +174,7 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
     """Until the end of file, or until either connection breaks."""
     try:
         while piece := await reader.read(PIECE):
-            writer.write(piece)
-            await writer.drain()
+            await send(writer, piece)
     except OSError:
         return
 
@@ -197,3 +196,11 @@ async def _answer(connection: Connection) -> Upgrade:
     except asyncio.IncompleteReadError as error:
         body = error.partial
     return Upgrade(status, connection, {}, body.decode(errors="replace").strip())
+
+
+async def send(writer: asyncio.StreamWriter, data: bytes) -> None:
+    """Write and drain. Raises OSError if the peer is gone, where uvloop raises RuntimeError."""
+    if writer.is_closing():
+        raise ConnectionResetError("the connection is closed")
+    writer.write(data)
+    await writer.drain()

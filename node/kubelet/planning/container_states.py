@@ -73,7 +73,7 @@ class _Maker:
             return self._terminated(current), self._last(current, recorded)
         if current.ended:
             return _waiting(waiting or self._default(init=init)), self._terminated(current)
-        return _waiting(waiting or Waiting("ContainerCreating")), self._last(current, recorded)
+        return _waiting(waiting or self._default(init=init)), self._last(current, recorded)
 
     def _last(self, current: Container, recorded: Object | None) -> Object:
         previous = self._view.runtime.previous(current.name)

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from aiohttp import WSMsgType, web
 
+from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Connection
 from podling.aiokit.tasks import TaskSet
 from podling.node.runtime.streaming.pod_ports import PodPorts
@@ -122,8 +123,7 @@ async def copy(reader: asyncio.StreamReader, write: Write) -> None:
 async def _send(data: SpdyStream, writer: asyncio.StreamWriter) -> None:
     try:
         while piece := await data.read():
-            writer.write(piece)
-            await writer.drain()
+            await http_upgrade.send(writer, piece)
         writer.write_eof()
     except OSError:
         return
@@ -136,8 +136,7 @@ async def _receive(socket: web.WebSocketResponse, writers: dict[int, asyncio.Str
         if writer is None or writer.is_closing():
             continue
         try:
-            writer.write(data[1:])
-            await writer.drain()
+            await http_upgrade.send(writer, data[1:])
         except OSError:
             writer.close()
 

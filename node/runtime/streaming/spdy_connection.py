@@ -9,6 +9,7 @@ import struct
 from collections import deque
 from collections.abc import Callable, Mapping
 
+from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Connection
 from podling.node.runtime.streaming import spdy_frames as frames
 from podling.node.runtime.streaming.spdy_frames import SpdyError
@@ -112,8 +113,7 @@ class SpdyConnection:
 
     async def send(self, frame: bytes) -> None:
         """Raises OSError when the client is gone."""
-        self._writer.write(frame)
-        await self._writer.drain()
+        await http_upgrade.send(self._writer, frame)
 
     def forget(self, stream: SpdyStream) -> None:
         """Drop a stream that is over in both directions; others stay."""

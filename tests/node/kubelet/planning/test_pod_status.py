@@ -5,7 +5,16 @@ import pytest
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import pod_plan, pod_status
 from podling.node.kubelet.planning.pod_view import Health, Hold, PodView, Waiting
-from tests.node.kubelet.builders import NOW, container_spec, exited, pod, running, sandbox, view
+from tests.node.kubelet.builders import (
+    NOW,
+    container_spec,
+    created,
+    exited,
+    pod,
+    running,
+    sandbox,
+    view,
+)
 
 
 def status_of(seen: PodView, previous: Object | None = None, now: float = NOW) -> Object:
@@ -91,6 +100,8 @@ def test_init_containers_hold_the_pod_back() -> None:
     assert status["phase"] == "Pending"
     assert status["containerStatuses"][0]["state"]["waiting"]["reason"] == "PodInitializing"
     assert conditions(status)["Initialized"] == "False"
+    (begun,) = status_of(view(init, sandbox(), created("setup")))["initContainerStatuses"]
+    assert begun["state"]["waiting"]["reason"] == "PodInitializing"
     done = status_of(view(init, sandbox(), exited("setup"), running()))
     assert conditions(done)["Initialized"] == "True"
     assert done["initContainerStatuses"][0]["ready"]
