@@ -257,12 +257,8 @@ def test_rows_carry_metadata_the_object_or_nothing() -> None:
 
 
 def test_later_events_of_a_watch_leave_the_columns_out() -> None:
-    assert (
-        tables.table(CATALOGUE.of(kinds.SECRET).printer, [], with_columns=False)[
-            "columnDefinitions"
-        ]
-        == []
-    )
+    table = tables.table(CATALOGUE.of(kinds.SECRET).printer, [], with_columns=False)
+    assert table["columnDefinitions"] is None  # as Go encodes a nil slice
 
 
 def test_an_odd_object_says_so_in_its_own_row() -> None:
