@@ -55,3 +55,15 @@ async def test_every_kind_lives_a_whole_life(api: Api, resource: Resource) -> No
     changes = [change for change, _ in await watch.events(3)]
     assert changes[:2] == ["ADDED", "MODIFIED"]
     assert changes[2] in ("DELETED", "MODIFIED")  # a namespace is only marked
+
+
+async def test_a_bookmark_of_every_kind_can_be_a_table(api: Api) -> None:
+    """Printers then see an object with neither name nor spec."""
+    query = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
+    for resource in CATALOGUE:
+        collection = resource.kind.path("default")
+        watch = await api.watch(f"{collection}?{query}&labelSelector=none", accept=TABLE)
+        [(change, table)] = await watch.events(1)
+        assert (change, table["kind"]) == ("BOOKMARK", "Table"), collection
+        [row] = table["rows"]
+        assert row["object"]["metadata"]["annotations"] == {"k8s.io/initial-events-end": "true"}

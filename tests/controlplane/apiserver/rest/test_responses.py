@@ -175,3 +175,13 @@ async def test_what_no_typed_decoder_takes(api: Api, body: Object, detail: str) 
         assert (patched.status, patched.json["reason"]) == (422, "Invalid")
         assert patched.json["message"].startswith(' "" is invalid: patch: Invalid value: ')
         assert detail in patched.json["message"]
+
+
+async def test_an_invalid_timeout_is_refused_on_any_path(api: Api) -> None:
+    assert (await api.get("/version?timeout=soon")).status == 400
+
+
+async def test_field_sets_are_sorted_for_clients_that_compare_their_bytes(api: Api) -> None:
+    created = await api.create(CONFIG_MAPS, config_map("a", {"z": "1", "b": "2"}))
+    [entry] = created["metadata"]["managedFields"]
+    assert list(entry["fieldsV1"]["f:data"]) == [".", "f:b", "f:z"]

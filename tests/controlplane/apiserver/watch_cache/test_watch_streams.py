@@ -69,7 +69,7 @@ async def test_a_watch_list_says_where_the_state_ends(api: Api) -> None:
     (_, added), (what, bookmark) = await watch.events(2)
     assert added["metadata"]["name"] == "a"
     assert what == "BOOKMARK"
-    assert bookmark["kind"], bookmark["apiVersion"] == ("ConfigMap", "v1")
+    assert (bookmark["kind"], bookmark["apiVersion"]) == ("ConfigMap", "v1")
     assert bookmark["metadata"]["annotations"] == {"k8s.io/initial-events-end": "true"}
     assert set(bookmark["metadata"]) == {"annotations", "resourceVersion"}
     assert int(bookmark["metadata"]["resourceVersion"]) >= int(added["metadata"]["resourceVersion"])

@@ -124,3 +124,9 @@ def test_what_is_optional_may_be_missing() -> None:
     ]
     env_from = [{"configMapRef": {"name": "none", "optional": True}}]
     assert set(build(container_spec(env=env, envFrom=env_from))) == {"POD_IP"}
+
+
+def test_a_container_without_a_limit_is_told_its_pods() -> None:
+    source = {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}
+    spec = container_spec(env=[{"name": "X", "valueFrom": source}])
+    assert build(spec, pod(spec, resources={"limits": {"memory": "128Mi"}}))["X"] == "128"
