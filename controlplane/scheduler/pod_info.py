@@ -16,7 +16,7 @@ from podling.kube.objects import (
     resource_claims,
     volumes,
 )
-from podling.kube.objects.label_selectors import LabelSelector, Requirement, SelectorError
+from podling.kube.objects.label_selectors import LabelSelector, SelectorError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import (
     NodeSelection,
@@ -35,11 +35,6 @@ DEFAULT_SCHEDULER: Final = "default-scheduler"
 ASSUMED_CPU: Final = quantity.parse("100m").nanos
 ASSUMED_MEMORY: Final = quantity.parse("200Mi").nanos
 """What a container without a request is taken to use when nodes are compared; upstream's values."""
-
-_LABEL_KEYS: Final = (
-    ("matchLabelKeys", label_selectors.EQUALS),
-    ("mismatchLabelKeys", label_selectors.NOT_EQUALS),
-)
 
 
 class HostPort(NamedTuple):
@@ -224,7 +219,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
             (wish.get("weight", 0), node_term(wish.get("preference") or {})) for wish in preferred
         ),
         tolerations=tolerations(spec),
-        spread=tuple(_spread(item, pod) for item in spec.get("topologySpreadConstraints") or ()),
+        spread=tuple(_spread(item) for item in spec.get("topologySpreadConstraints") or ()),
         affinity=_pod_affinity(spec.get("affinity") or {}, pod),
         claims=tuple(_claims(pod)),
         resource_claims=tuple(
@@ -280,21 +275,8 @@ def _host_ports(spec: Mapping[str, Any]) -> Iterable[HostPort]:
                 )
 
 
-def _spread(item: Mapping[str, Any], pod: Object) -> SpreadConstraint:
-    return SpreadConstraint.of(item, _selector(item, pod))
-
-
-def _selector(item: Mapping[str, Any], pod: Object) -> LabelSelector:
-    """`labelSelector`, narrowed by the pod's own values of `matchLabelKeys` and their opposite."""
-    selector = label_selectors.readable(item.get("labelSelector"))
-    labels = meta.labels(pod)
-    own = tuple(
-        Requirement(key, operator, frozenset((labels[key],)))
-        for field, operator in _LABEL_KEYS
-        for key in item.get(field) or ()
-        if key in labels
-    )
-    return LabelSelector(selector.requirements + own, selector.matches_nothing)
+def _spread(item: Mapping[str, Any]) -> SpreadConstraint:
+    return SpreadConstraint.of(item, label_selectors.readable(item.get("labelSelector")))
 
 
 def _pod_affinity(affinity: Mapping[str, Any], pod: Object) -> PodAffinity:
@@ -325,7 +307,7 @@ def _pod_term(term: Mapping[str, Any], pod: Object) -> PodTerm:
     own = (meta.namespace(pod),) if by_labels is None else ()
     return PodTerm(
         term.get("topologyKey", ""),
-        _selector(term, pod),
+        label_selectors.readable(term.get("labelSelector")),
         frozenset(term.get("namespaces") or own),
         label_selectors.readable(by_labels),
     )

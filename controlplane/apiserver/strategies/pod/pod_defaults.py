@@ -221,3 +221,31 @@ def _default_volume(volume: Object) -> None:
 def _default_downward_items(source: Any) -> None:
     for item in items(source or {}, "items"):
         _default_field_reference(item)
+
+
+def merge_label_keys(pod: Object) -> None:
+    """Narrow a new pod's selectors by its own values of `matchLabelKeys` and `mismatchLabelKeys`.
+
+    Done once, so that the terms keep their meaning when the pod's labels change (KEP-3633).
+    """
+    labels = pod["metadata"].get("labels") or {}
+    for term in _selecting_terms(pod["spec"]):
+        own = [
+            {"key": key, "operator": operator, "values": [labels[key]]}
+            for field, operator in (("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn"))
+            for key in term.get(field) or ()
+            if key in labels
+        ]
+        if own and (selector := term.get("labelSelector")) is not None:
+            expressions = [*(selector.get("matchExpressions") or ()), *own]
+            term["labelSelector"] = selector | {"matchExpressions": expressions}
+
+
+def _selecting_terms(spec: Object) -> Iterator[Object]:
+    """Every TopologySpreadConstraint and PodAffinityTerm."""
+    yield from spec.get("topologySpreadConstraints") or ()
+    for field in ("podAffinity", "podAntiAffinity"):
+        rules = (spec.get("affinity") or {}).get(field) or {}
+        yield from rules.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
+        for weighted in rules.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
+            yield weighted.get("podAffinityTerm") or {}

@@ -11,6 +11,7 @@ from podling.controlplane.apiserver.strategies.pod.pod_annotation_validation imp
 from podling.controlplane.apiserver.strategies.pod.pod_defaults import (
     default_pod,
     default_pod_level_resources,
+    merge_label_keys,
 )
 from podling.controlplane.apiserver.strategies.pod.pod_status_validation import validate_pod_status
 from podling.controlplane.apiserver.strategies.pod.pod_subresources import POD_PARTS
@@ -58,6 +59,7 @@ class PodStrategy(BaseStrategy):
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
         copy_app_armor_to_fields(obj)
+        merge_label_keys(obj)
         default_pod_level_resources(obj["spec"])
         obj["status"] = {"phase": "Pending", "qosClass": qos_class(obj["spec"])}
         if obj["spec"].get("schedulingGates"):

@@ -4,6 +4,7 @@ Source: kube-apiserver's `validateAffinity` and `validateTopologySpreadConstrain
 `Gt` and `Lt` take any one value, as there: a value that is no number matches no node.
 """
 
+from collections import Counter
 from collections.abc import Iterable
 
 from podling.controlplane.apiserver.strategies.validation import values_validation
@@ -129,7 +130,7 @@ def _validate_label_keys(term: Object, path: str) -> list[FieldError]:
                 errors += _validate_label_name(key, f"{path}.{field}[{index}]")
     selected = _selected_keys(selector)
     for index, key in enumerate(matching):
-        if key in selected:
+        if selected[key] > 1:  # Once is what `merge_label_keys` adds.
             errors.append(FieldError.invalid(f"{path}[{index}]", key, _TWICE))
         if key in differing:
             text = "exists in both matchLabelKeys and mismatchLabelKeys"
@@ -137,10 +138,10 @@ def _validate_label_keys(term: Object, path: str) -> list[FieldError]:
     return errors
 
 
-def _selected_keys(selector: Object | None) -> set[str]:
-    """The labels that a meta/v1 LabelSelector looks at."""
-    expressions = (selector or {}).get("matchExpressions") or ()
-    return {*((selector or {}).get("matchLabels") or ()), *(one.get("key") for one in expressions)}
+def _selected_keys(selector: Object | None) -> Counter[str]:
+    """How often a meta/v1 LabelSelector looks at each label."""
+    keys = [one.get("key") for one in (selector or {}).get("matchExpressions") or ()]
+    return Counter([*((selector or {}).get("matchLabels") or ()), *keys])
 
 
 def _validate_label_name(name: str, path: str) -> list[FieldError]:
@@ -177,18 +178,6 @@ def _validate_constraint(constraint: Object, path: str) -> list[FieldError]:
         errors.append(FieldError.invalid(f"{path}.minDomains", least, text))
     for field in ("nodeAffinityPolicy", "nodeTaintsPolicy"):
         errors += values_validation.maybe_one_of(constraint, field, INCLUSION_POLICIES, path)
-    return errors + _validate_spread_selector(constraint, path)
-
-
-def _validate_spread_selector(constraint: Object, path: str) -> list[FieldError]:
-    errors: list[FieldError] = []
-    keys, selector = constraint.get("matchLabelKeys") or (), constraint.get("labelSelector")
-    if keys and selector is None:
-        errors.append(FieldError.forbidden(f"{path}.matchLabelKeys", _NO_SELECTOR))
-    selected = _selected_keys(selector)
-    for index, key in enumerate(keys):
-        where = f"{path}.matchLabelKeys[{index}]"
-        errors += _validate_label_name(key, where)
-        if key in selected:
-            errors.append(FieldError.invalid(where, key, _TWICE))
-    return errors + values_validation.label_selector(selector or {}, f"{path}.labelSelector")
+    errors += _validate_label_keys(constraint, path)
+    selector = constraint.get("labelSelector") or {}
+    return errors + values_validation.label_selector(selector, f"{path}.labelSelector")

@@ -80,15 +80,6 @@ def test_other_namespaces_count_only_where_named() -> None:
     assert verdicts(everywhere, *zones([elsewhere]))[0] == APART
 
 
-def test_a_pod_may_stay_away_from_those_with_or_without_its_own_value_of_a_label() -> None:
-    other = a_pod("other", labels={"app": "web", "tenant": "b"})
-    for field, verdict in (("matchLabelKeys", []), ("mismatchLabelKeys", APART)):
-        by_tenant = term("web") | {field: ["tenant"]}
-        rules = {"requiredDuringSchedulingIgnoredDuringExecution": [by_tenant]}
-        pod = a_pod(labels={"tenant": "a"}, affinity={"podAntiAffinity": rules})
-        assert verdicts(pod, *zones([other]))[0] == verdict
-
-
 def test_preferences_weigh_what_is_near() -> None:
     def wish(weight: int, app: str) -> dict[str, Any]:
         return {"weight": weight, "podAffinityTerm": term(app)}

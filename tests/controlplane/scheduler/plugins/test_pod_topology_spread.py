@@ -1,3 +1,4 @@
+from dataclasses import replace
 from typing import Any
 
 from podling.controlplane.scheduler.node_info import NodeInfo
@@ -44,12 +45,11 @@ def test_zones_the_pod_may_not_use_do_not_count_as_empty() -> None:
     assert verdict(pod, full, a_node("n2", labels={"zone": "b"})) == []
 
 
-def test_pods_of_other_namespaces_or_generations_do_not_count() -> None:
-    other = a_pod("a", labels={"app": "x", "pod-template-hash": "1"})
-    full = a_node("n1", labels={"zone": "a"}, running=[other])
-    pod = spread(matchLabelKeys=["pod-template-hash"])
-    pod["labels"] = {"app": "x", "pod-template-hash": "2"}
-    assert verdict(a_pod(**pod), full, a_node("n2", labels={"zone": "b"})) == []
+def test_pods_of_other_namespaces_or_labels_do_not_count() -> None:
+    elsewhere = replace(a_pod("a", labels={"app": "x"}), namespace="other")
+    others = [elsewhere, a_pod("b", labels={"app": "y"})]
+    full = a_node("n1", labels={"zone": "a"}, running=others)
+    assert verdict(a_pod(**spread()), full, a_node("n2", labels={"zone": "b"})) == []
 
 
 def test_too_few_zones_count_as_one_that_is_empty() -> None:

@@ -381,3 +381,22 @@ def test_only_what_runs_somewhere_gets_time_to_stop(
     obj = created(pod(nodeName=node))
     obj["status"]["phase"] = phase
     assert strategy.graceful_deletion(obj, options) == seconds
+
+
+def test_label_keys_are_merged_into_the_selectors_of_a_new_pod() -> None:
+    def term(field: str) -> Object:
+        return {"topologyKey": "zone", "labelSelector": {}, field: ["tenant", "absent"]}
+
+    near, apart = term("matchLabelKeys"), term("mismatchLabelKeys")
+    spread = term("matchLabelKeys") | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}
+    preferred = {"weight": 1, "podAffinityTerm": near}
+    affinity = {
+        "podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [preferred]},
+        "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]},
+    }
+    obj = pod(affinity=affinity, topologySpreadConstraints=[spread])
+    obj["metadata"]["labels"] = {"tenant": "a"}
+    assert strategy.validate(created(obj)) == []
+    for each, operator in ((near, "In"), (apart, "NotIn"), (spread, "In")):
+        merged = {"key": "tenant", "operator": operator, "values": ["a"]}
+        assert each["labelSelector"] == {"matchExpressions": [merged]}

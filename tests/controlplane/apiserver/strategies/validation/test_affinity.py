@@ -170,9 +170,9 @@ def test_how_near_is_near_has_to_be_said() -> None:
             [f".labelSelector.matchExpressions[0].values: {WITHOUT_VALUES}"],
         ),
         (
-            {"labelSelector": {"matchLabels": {"a": "b"}}, "matchLabelKeys": ["a"]},
-            ['.matchLabelKeys[0]: Invalid value: "a": '
-             "exists in both matchLabelKeys and labelSelector"],
+            {"labelSelector": {"matchExpressions": [{"key": "a", "operator": "Exists"}] * 2},
+             "matchLabelKeys": ["a"]},
+            ['[0]: Invalid value: "a": exists in both matchLabelKeys and labelSelector'],
         ),
     ],
 )  # fmt: skip
