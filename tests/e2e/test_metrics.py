@@ -1,11 +1,13 @@
 """What a running cluster tells of itself."""
 
 import json
+from typing import Any
 
 import pytest
 
 from podling.controlplane.store.machine import commands
 from podling.testing.cluster import TestCluster
+from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -25,6 +27,13 @@ def test_a_replica_tells_its_metrics(podling_cluster: TestCluster) -> None:
 
 
 def test_a_replica_tells_its_state(podling_cluster: TestCluster) -> None:
-    state = json.loads(podling_cluster.kubectl("get", "--raw", "/debug/state"))
-    assert state["replica"]["leader_id"]
-    assert state["store"]["cluster_version"] == commands.VERSION
+    def state() -> Any:
+        return json.loads(podling_cluster.kubectl("get", "--raw", "/debug/state"))
+
+    assert state()["replica"]["leader_id"]
+    # A new cluster is ready before its leader has raised the cluster version.
+    eventually(
+        lambda: state()["store"]["cluster_version"] == commands.VERSION,
+        30,
+        lambda: f"cluster version {commands.VERSION}: {state()['store']}",
+    )
