@@ -6,6 +6,7 @@ Source: the Kubernetes document "API-initiated Eviction", pkg/registry/core/pod/
 from dataclasses import replace
 from typing import Final
 
+from podling.controlplane.apiserver.registry import deletion
 from podling.controlplane.apiserver.registry.registry import Call, Change, Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions, ListOptions
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
@@ -33,6 +34,7 @@ class Evictions:
         """Delete the pod, if its budget allows that now; raises TooManyRequests if not."""
         resource, namespace, name = request.stored, request.namespace, request.name
         pod = resource.load(await self._registry.get(resource, namespace, name))
+        deletion.check_preconditions(kinds.POD, pod, options)  # before the budget is spent
         phase = (pod.get("status") or {}).get("phase")
         if phase not in UNPROTECTED and not meta.is_deleting(pod):
             budget = await self._budget(pod)
@@ -133,12 +135,7 @@ def _disrupted(options: DeleteOptions, now: float) -> Change:
     reason, text = "EvictionByEvictionAPI", "Eviction API: evicting"
 
     def change(old: Object) -> Object:
-        for given, found in (
-            (options.uid, meta.uid(old)),
-            (options.resource_version, meta.resource_version(old)),
-        ):
-            if given and given != found:
-                raise errors.Conflict(kind=kinds.POD, name=meta.name(old))
+        deletion.check_preconditions(kinds.POD, old, options)
         status = old.get("status") or {}
         listed = conditions.set_condition(
             status.get("conditions"), disruption.TARGET, "True", reason, text, now

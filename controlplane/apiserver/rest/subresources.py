@@ -5,6 +5,7 @@
 
 import copy
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 from functools import partial
 
 import orjson
@@ -206,7 +207,7 @@ class RestSubresources:
         _check_names(request, body)
         options = delete_options({}, body.get("deleteOptions") or {})
         if call.options.dry_run or options.dry_run:
-            call.options = WriteOptions(dry_run=True)
+            call.options, options = WriteOptions(dry_run=True), replace(options, dry_run=True)
         await self._evictions.evict(request, options, call)
         return json_response(_success(), status=201)
 
