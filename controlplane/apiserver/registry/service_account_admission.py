@@ -22,6 +22,13 @@ TOKEN_SECONDS = 3607
 ENFORCE_SECRETS = "kubernetes.io/enforce-mountable-secrets"
 LOOKS, PAUSE = 40, 0.05
 """How often, and after how many seconds each, a new namespace's default account is looked for."""
+_TRUE = ("1", "t", "T", "true", "True", "TRUE")
+"""As Go reads a boolean."""
+_CONTAINERS = {
+    "initContainers": "init container",
+    "containers": "container",
+    "ephemeralContainers": "ephemeral container",
+}
 
 
 class ServiceAccount:
@@ -46,17 +53,24 @@ class ServiceAccount:
             spec["imagePullSecrets"] = account["imagePullSecrets"]
 
     async def validate(self, admission: Admission) -> None:
-        pod = _new_pod(admission)
-        if pod is None:
+        if admission.subresource == "ephemeralcontainers" and admission.obj is not None:
+            spec = admission.obj["spec"]
+            added = {"ephemeralContainers": spec.get("ephemeralContainers")}
+            wrong = await self._unlisted(admission, spec.get("serviceAccountName"), added)
+        elif (pod := _new_pod(admission)) is None:
             return
-        if MIRROR in meta.annotations(pod):
+        elif MIRROR in meta.annotations(pod):
             wrong = mirror_pod_error(pod["spec"])
         else:
-            account = await self._require(admission, pod["spec"]["serviceAccountName"])
-            enforced = meta.annotations(account).get(ENFORCE_SECRETS) == "true"
-            wrong = unlisted_secret_error(pod["spec"], account) if enforced else ""
+            wrong = await self._unlisted(admission, pod["spec"]["serviceAccountName"], pod["spec"])
         if wrong:
             raise errors.Forbidden(kind=POD, name=admission.name, message=wrong)
+
+    async def _unlisted(self, admission: Admission, name: str | None, spec: Object) -> str:
+        """Why the account of that name does not allow the Secrets of `spec`; empty if it does."""
+        account = await self._require(admission, name or DEFAULT)
+        enforced = meta.annotations(account).get(ENFORCE_SECRETS) in _TRUE
+        return unlisted_secret_error(spec, account) if enforced else ""
 
     async def _require(self, admission: Admission, name: str) -> Object:
         """Raises errors.Forbidden. In a new namespace, `default` has a moment to appear."""
@@ -147,15 +161,20 @@ def _secrets(spec: Object) -> Iterator[tuple[str, str]]:
     for volume in spec.get("volumes") or ():
         if secret := volume.get("secret"):
             yield "volume with secret.secretName", secret.get("secretName") or ""
-    for container in _containers(spec):
-        for variable in container.get("env") or ():
-            if reference := (variable.get("valueFrom") or {}).get("secretKeyRef"):
-                place = f"container {container['name']} with envVar {variable['name']}"
-                yield f"{place} referencing secret.secretName", reference.get("name") or ""
-        for source in container.get("envFrom") or ():
-            if reference := source.get("secretRef"):
-                place = f"container {container['name']} with envFrom"
-                yield f"{place} referencing secret.secretName", reference.get("name") or ""
+    for field, called in _CONTAINERS.items():
+        for container in spec.get(field) or ():
+            for place, reference in _secret_references(container):
+                text = f"{called} {container['name']} with {place} referencing secret.secretName"
+                yield text, reference.get("name") or ""
+
+
+def _secret_references(container: Object) -> Iterator[tuple[str, Object]]:
+    for variable in container.get("env") or ():
+        if reference := (variable.get("valueFrom") or {}).get("secretKeyRef"):
+            yield f"envVar {variable['name']}", reference
+    for source in container.get("envFrom") or ():
+        if reference := source.get("secretRef"):
+            yield "envFrom", reference
 
 
 def _containers(spec: Object) -> Iterator[Object]:

@@ -157,6 +157,23 @@ async def test_an_account_may_list_the_secrets_of_its_pods(api: Api) -> None:
     )
 
 
+@pytest.mark.parametrize(("secret", "status"), [("login", 200), ("other", 403)])
+async def test_that_list_holds_for_ephemeral_containers(api: Api, secret: str, status: int) -> None:
+    metadata = {"name": "with", "annotations": {"kubernetes.io/enforce-mountable-secrets": "True"}}
+    await api.create(ACCOUNTS, {"metadata": metadata, "secrets": [{"name": "login"}]})
+    await api.create(PODS, pod("a", serviceAccountName="with"))
+    debug = {"name": "debug", "image": "busybox", "envFrom": [{"secretRef": {"name": secret}}]}
+    patch = {"spec": {"ephemeralContainers": [debug]}}
+    reply = await api.patch(f"{PODS}/a/ephemeralcontainers", patch)
+    assert reply.status == status
+    if status == 403:
+        assert reply.json["message"] == (
+            'pods "a" is forbidden: ephemeral container debug with envFrom referencing '
+            'secret.secretName="other" is not allowed because service account with does not '
+            "reference that secret"
+        )
+
+
 async def test_a_new_namespace_s_account_has_a_moment_to_appear(api: Api) -> None:
     await api.create("/api/v1/namespaces", {"metadata": {"name": "new"}})
     async with TaskSet("test") as tasks:
