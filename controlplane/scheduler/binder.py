@@ -55,7 +55,7 @@ class Binder:
             bindings = self.volumes.assume(self.volumes.prefilter(pod), node)
             if bindings is not None:
                 seconds = profile.volume_bind_timeout
-                steps.append(partial(self.volumes.bind, bindings, node.name, is_wanted, seconds))
+                steps.append(partial(self.volumes.bind, bindings, node, is_wanted, seconds))
         return steps
 
     async def pre_bind(self, steps: list[PreBind]) -> None:

@@ -46,12 +46,12 @@ class VolumeBinder:
         Returns what ends the subscriptions.
         """
 
-        def claim_changed(key: str) -> None:
+        def notify(key: str) -> None:
             self._news.set()
             changed(key)
 
         return [
-            informer.subscribe(claim_changed if informer is self._claims else lambda _: changed(""))
+            informer.subscribe(notify if informer is self._claims else lambda _: notify(""))
             for informer in self._informers.values()
         ]
 
@@ -81,7 +81,11 @@ class VolumeBinder:
             for value in (key, volumes.class_of(claim))
             for volume in self._volumes.by_index(volumes.INDEX, value)
         ]
-        return [each for each in found if self._promised.get(meta.name(each), key) == key]
+        return [
+            volumes.bound_to(each, claim) if meta.name(each) in self._promised else each
+            for each in found
+            if self._promised.get(meta.name(each), key) == key
+        ]
 
     def assume(self, pod_volumes: PodVolumes, node: NodeFacts) -> Bindings | None:
         """What `bind` has to do for a pod that was given to the node; None: nothing."""
@@ -96,7 +100,7 @@ class VolumeBinder:
         return bindings
 
     async def bind(
-        self, bindings: Bindings, node_name: str, is_wanted: Callable[[], bool], timeout: float
+        self, bindings: Bindings, node: NodeFacts, is_wanted: Callable[[], bool], timeout: float
     ) -> None:
         """Write what was decided, and wait `timeout` seconds for the controllers to bind it all.
 
@@ -107,11 +111,11 @@ class VolumeBinder:
                 bound = volumes.bound_to(volume, claim)
                 if bound is not volume:
                     await self._client.update(kinds.PERSISTENT_VOLUME, bound)
-            claims = [claim for _, claim in bindings.static]
+            planned: list[tuple[Object | None, Object]] = [*bindings.static]
             for claim in bindings.provisioned:
-                claims.append(await self._select_node(claim, node_name))
+                planned.append((None, await self._select_node(claim, node.name)))
             async with asyncio.timeout(timeout):
-                while False in [self._is_bound(claim) for claim in claims]:
+                while False in [self._is_bound(claim, volume, node) for volume, claim in planned]:
                     if not is_wanted():
                         raise VolumesNotBoundError("the pod is gone")
                     self._news.clear()
@@ -137,8 +141,8 @@ class VolumeBinder:
             raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" is another one by now')
         return patched
 
-    def _is_bound(self, claim: Object) -> bool:
-        """Whether what was written of a claim has led to a volume.
+    def _is_bound(self, claim: Object, chosen: Object | None, node: NodeFacts) -> bool:
+        """Whether a claim has got a volume that the node reaches: the `chosen` one, or any other.
 
         Raises VolumesNotBoundError if it never will: a provisioner that cannot make the volume
         there takes the selected node off the claim.
@@ -149,12 +153,30 @@ class VolumeBinder:
         if meta.is_deleting(found):
             raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" is being deleted')
         if volumes.is_bound(found):
-            return True
+            return self._reaches(node, found["spec"]["volumeName"])
+        if chosen is not None and self._has_lost(claim, chosen):
+            raise VolumesNotBoundError(f'ClaimRef got reset for pv "{meta.name(chosen)}"')
         is_current = int(meta.resource_version(found)) >= int(meta.resource_version(claim))
         wanted = volumes.SELECTED_NODE in meta.annotations(claim)
         if is_current and wanted and volumes.SELECTED_NODE not in meta.annotations(found):
             raise VolumesNotBoundError(f'provisioning failed for PVC "{name}"')
         return False
+
+    def _reaches(self, node: NodeFacts, name: str) -> bool:
+        """False while the volume is not known. Raises VolumesNotBoundError if it lies elsewhere."""
+        volume = self._volumes.get(name)
+        if volume is not None and not volumes.is_reachable(volume, node.name, node.labels):
+            text = f'pv "{name}" node affinity doesn\'t match node "{node.name}"'
+            raise VolumesNotBoundError(text)
+        return volume is not None
+
+    def _has_lost(self, claim: Object, chosen: Object) -> bool:
+        """Whether the volume is gone, or has changed since it was chosen and is not the claim's."""
+        found = self._volumes.get(meta.name(chosen))
+        if found is None:
+            return True
+        changed = meta.resource_version(found) != meta.resource_version(chosen)
+        return changed and not volumes.belongs_to(found, claim)
 
 
 def _with_node(claim: Object, node_name: str) -> Object:

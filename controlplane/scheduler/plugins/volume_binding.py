@@ -34,7 +34,7 @@ class UnboundClaim:
     claim: Object
     storage_class: Object
     candidates: tuple[Object, ...]
-    """Volumes that are free or reserved for the claim."""
+    """The volume that is reserved for the claim, or else those that are free."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ def prefilter(
     """`free`: the volumes that a claim might get."""
     bound: list[Object | None] = []
     unbound = []
-    for wanted in pod.claims:
+    for wanted in dict.fromkeys(pod.claims):
         key = meta.join_key(pod.namespace, wanted.name)
         claim = claim_of(key)
         if refusal := _refusal(pod, wanted.name, wanted.ephemeral, claim):
@@ -84,8 +84,19 @@ def prefilter(
             return PodVolumes(UNBOUND)
         else:
             assert storage_class is not None
-            unbound.append(UnboundClaim(claim, storage_class, tuple(free(claim))))
+            unbound.append(UnboundClaim(claim, storage_class, _candidates(claim, free(claim))))
     return PodVolumes("", tuple(bound), tuple(unbound))
+
+
+def _candidates(claim: Object, found: Iterable[Object]) -> tuple[Object, ...]:
+    """The claim will be bound to what is reserved for it, wherever its pod goes."""
+    free: list[Object] = []
+    for volume in found:
+        if not volumes.belongs_to(volume, claim):
+            free.append(volume)
+        elif volumes.best_match(claim, (volume,)) is not None:
+            return (volume,)
+    return tuple(free)
 
 
 def _refusal(pod: PodInfo, name: str, ephemeral: bool, claim: Object | None) -> str:

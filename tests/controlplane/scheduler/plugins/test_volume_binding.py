@@ -1,5 +1,6 @@
 """Which nodes a pod with claims may have, and that its volumes are bound before it is."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -9,17 +10,18 @@ from podling.controlplane.scheduler.plugins import volume_binding
 from podling.controlplane.scheduler.plugins.volume_binding import PodVolumes
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.objects import volumes
+from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.objects import a_node, a_pod, node, pod
 from tests.controlplane.scheduler.test_scheduler import (
+    PATIENCE,
     Server,
     bound,
     make,
     refused,
     scheduling_with,
 )
-from tests.waiting import until
+from tests.waiting import POLL_SECONDS, until
 
 DELAYED = {
     "apiVersion": "storage.k8s.io/v1",
@@ -31,6 +33,7 @@ DELAYED = {
 STATIC = {**DELAYED, "metadata": {"name": "static"}, "provisioner": volumes.NO_PROVISIONER}
 CLASSES = {"delayed": DELAYED, "static": STATIC}
 DATA = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+RESERVED = {"name": "data", "namespace": "default"}
 
 
 def a_claim(class_name: str = "delayed", volume: str = "", **annotations: str) -> Object:
@@ -105,11 +108,14 @@ def test_a_pod_waits_for_its_claims(claim: Object | None, refusal: str) -> None:
         (a_claim("static"), [a_volume("v", "n2")], [volume_binding.BIND_CONFLICT]),
         (a_claim("delayed"), [], []),
         (a_claim("delayed", **{volumes.SELECTED_NODE: "n2"}), [], [volume_binding.BIND_CONFLICT]),
+        (a_claim(), [a_volume("v", "n2", claimRef=RESERVED)], [volume_binding.BIND_CONFLICT]),
         (
-            a_claim("delayed"),
-            [a_volume("v", "n2", claimRef={"name": "data", "namespace": "default"})],
+            a_claim("static"),
+            [a_volume("v", "n2", claimRef=RESERVED), a_volume("free", "n1")],
             [volume_binding.BIND_CONFLICT],
         ),
+        # The claim will never get what is too small for it.
+        (a_claim(), [a_volume("v", "n2", claimRef=RESERVED, capacity={"storage": "1Mi"})], []),
     ],
 )
 def test_a_node_has_to_reach_the_volumes(
@@ -118,10 +124,71 @@ def test_a_node_has_to_reach_the_volumes(
     assert volume_binding.filter_reasons(prefilter(claim, *there), a_node("n1").facts) == reasons
 
 
+def test_a_claim_that_a_pod_names_twice_needs_one_volume() -> None:
+    twice = a_pod(volumes=[*DATA, {**DATA[0], "name": "again"}])
+    claim, volume = a_claim("static"), a_volume("v", "n1")
+    found = volume_binding.prefilter(twice, lambda _: claim, {}.get, lambda _: [volume], CLASSES)
+    assert volume_binding.filter_reasons(found, a_node("n1").facts) == []
+
+
 @pytest.fixture
 async def client() -> AsyncIterator[Client]:
     async with Server() as server:
         yield Client(server, user_agent="test")
+
+
+async def provide(client: Client, *free: Object) -> None:
+    for volume in free:
+        created = await client.create(kinds.PERSISTENT_VOLUME, volume)
+        await client.update(
+            kinds.PERSISTENT_VOLUME, created | {"status": volume["status"]}, "status"
+        )
+
+
+async def holders(client: Client) -> list[str]:
+    """The volumes that are reserved, once there is one."""
+    async with asyncio.timeout(PATIENCE):
+        while True:
+            found = (await client.list(kinds.PERSISTENT_VOLUME)).items
+            if names := [meta.name(each) for each in found if each["spec"].get("claimRef")]:
+                return names
+            await asyncio.sleep(POLL_SECONDS)
+
+
+async def complete(client: Client, volume: str) -> None:
+    """What the controller does last."""
+    annotations = {volumes.BIND_COMPLETED: "yes"}
+    patch = {"metadata": {"annotations": annotations}, "spec": {"volumeName": volume}}
+    await client.patch(kinds.PERSISTENT_VOLUME_CLAIM, "data", patch, "default")
+
+
+async def test_pods_that_share_a_claim_follow_its_volume(client: Client) -> None:
+    await make(client, STATIC, a_claim("static"), node("n1"), node("n2"))
+    await provide(client, a_volume("n1", "n1"), a_volume("n2", "n2"))
+    await make(client, *(pod(name, volumes=DATA, owner="web") for name in "ab"))
+    async with scheduling_with(client):
+        [chosen] = await holders(client)
+        await complete(client, chosen)
+        await bound(client, a=chosen, b=chosen)
+
+
+async def test_a_pod_follows_a_claim_that_gets_its_volume_elsewhere(client: Client) -> None:
+    await make(client, STATIC, a_claim("static"), node("n1"), node("n2"), pod("db", volumes=DATA))
+    await provide(client, a_volume("planned", "n1"))
+    async with scheduling_with(client):
+        await holders(client)
+        await make(client, a_volume("other", "n2"))
+        await complete(client, "other")
+        await bound(client, db="n2")
+
+
+async def test_a_pod_does_not_wait_for_a_volume_that_it_has_lost(client: Client) -> None:
+    await make(client, STATIC, a_claim("static"), node("n1"), pod("db", volumes=DATA))
+    await provide(client, a_volume("one", "n1"))
+    async with scheduling_with(client):
+        await holders(client)
+        await client.patch(kinds.PERSISTENT_VOLUME, "one", {"spec": {"claimRef": {"name": "x"}}})
+        await refused(client, "db", f"0/1 nodes are available: 1 {volume_binding.BIND_CONFLICT}.")
 
 
 async def test_a_pod_is_bound_after_its_volumes(client: Client) -> None:
@@ -155,9 +222,7 @@ async def test_a_free_volume_is_promised_to_one_claim(client: Client) -> None:
         other["metadata"]["name"] = "other"
         wants = [{"name": "data", "persistentVolumeClaim": {"claimName": "other"}}]
         await make(client, STATIC, a_claim("static"), other)
-        volume = await client.create(kinds.PERSISTENT_VOLUME, a_volume("one", "n1"))
-        volume["status"] = {"phase": "Available"}
-        await client.update(kinds.PERSISTENT_VOLUME, volume, "status")
+        await provide(client, a_volume("one", "n1"))
         await make(client, pod("db", volumes=DATA), pod("late", volumes=wants), node("n1"))
         text = f"0/1 nodes are available: 1 {volume_binding.BIND_CONFLICT}."
         await refused(client, "late", text)
