@@ -73,11 +73,9 @@ class NodeResourcesFit(Plugin[PodInfo]):
         return pod
 
     def filter(self, state: PodInfo, node: NodeInfo) -> Sequence[str]:
-        """A node that names no limit of pods has none."""
         allocatable = node.facts.allocatable
-        room = allocatable.get("pods")
         reasons = []
-        if room is not None and (len(node.pods) + 1) * quantity.NANO > room:
+        if (len(node.pods) + 1) * quantity.NANO > allocatable.get("pods", 0):
             reasons.append(TOO_MANY_PODS)
         for name, amount in state.requests.items():
             left = allocatable.get(name, 0) - node.requested.get(name, 0)

@@ -1,5 +1,6 @@
 import pytest
 
+from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
 from podling.controlplane.scheduler.plugins.node_resources_fit import (
     NodeResourcesFit,
     RequestedToCapacityRatio,
@@ -54,3 +55,8 @@ def test_resources_that_something_else_allots_are_ignored() -> None:
     pod = a_pod(requests={"example.org/gpu": "1", "example.com/fpga": "1"})
     plugin = NodeResourcesFit(ignored=frozenset({"example.org", "example.com/fpga"}))
     assert verdicts(plugin, pod, a_node()) == [[]]
+
+
+def test_a_node_that_no_kubelet_has_reported_on_takes_no_pod() -> None:
+    bare = NodeInfo(node_facts({"metadata": {"name": "n1"}}))
+    assert verdicts(NodeResourcesFit(), a_pod(), bare) == [["Too many pods"]]
