@@ -64,6 +64,10 @@ class NodeInfo:
             self._usage = repr((amounts, *self.requested.items()))
         return self._usage
 
+    def has_victims_of(self, pod: PodInfo) -> bool:
+        """Whether pods of lower priority were preempted here, and have not ended yet."""
+        return any(each.preempted and each.priority < pod.priority for each in self.pods.values())
+
     def set_facts(self, facts: NodeFacts) -> None:
         self.facts, self._usage = facts, ""
 

@@ -9,6 +9,8 @@ from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from podling.kube.objects import (
+    conditions,
+    disruption,
     label_selectors,
     meta,
     pod_resources,
@@ -31,6 +33,8 @@ from podling.kube.objects.node_selection import (
 Resources = Mapping[str, int]
 
 DEFAULT_SCHEDULER: Final = "default-scheduler"
+PREEMPTION_BY_SCHEDULER: Final = "PreemptionByScheduler"
+"""The reason of a victim's condition DisruptionTarget."""
 
 ASSUMED_CPU: Final = quantity.parse("100m").nanos
 ASSUMED_MEMORY: Final = quantity.parse("200Mi").nanos
@@ -165,6 +169,8 @@ class PodInfo:
     preempts: bool
     """Whether pods of lower priority may go for it."""
     deleting: bool
+    preempted: bool
+    """It is being deleted to make room for another."""
     started: str = field(compare=False)
     """When it began to run, as the API writes times; empty before."""
     nominated_node: str = field(default="", compare=False)
@@ -202,6 +208,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
     requests = _requests(pod)
     node_name = spec.get("nodeName") or ""
     finished = phase in ("Succeeded", "Failed")
+    deleting = meta.is_deleting(pod)
     return PodInfo(
         key=meta.key(pod),
         uid=meta.uid(pod),
@@ -230,14 +237,20 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
         unreadable=_unreadable(spec),
         group=_group(pod),
         finished=finished,
-        waits=not (node_name or finished or meta.is_deleting(pod)),
+        waits=not (node_name or finished or deleting),
         gated=bool(spec.get("schedulingGates")),
         scheduler_name=spec.get("schedulerName") or DEFAULT_SCHEDULER,
         preempts=spec.get("preemptionPolicy") != "Never",
         started=(pod.get("status") or {}).get("startTime") or "",
-        deleting=meta.is_deleting(pod),
+        deleting=deleting,
+        preempted=deleting and _is_victim(pod),
         nominated_node=(pod.get("status") or {}).get("nominatedNodeName") or "",
     )
+
+
+def _is_victim(pod: Object) -> bool:
+    found = conditions.of(pod, disruption.TARGET) or {}
+    return (found.get("status"), found.get("reason")) == (conditions.TRUE, PREEMPTION_BY_SCHEDULER)
 
 
 def _claims(pod: Object) -> Iterator[PodClaim]:

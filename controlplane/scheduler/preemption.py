@@ -57,16 +57,16 @@ def preempt(
     """The best preemption, or why there is none, as the end of an Event's text."""
     if not pod.preempts:
         return NEVER
-    if _makes_room_already(pod, snapshot):
-        return WAITING
     cycle = Cycle(pod, snapshot, profile)
+    nominated = snapshot.by_name.get(pod.nominated_node)
+    if nominated is not None and nominated.has_victims_of(pod) and _may_help(cycle, nominated):
+        return WAITING
     absolute, percentage = profile.preemption_candidates
     enough = max(absolute, len(snapshot.nodes) * percentage // 100)
     found: list[Preemption] = []
     reasons: Counter[str] = Counter()
     for node in snapshot.nodes:
-        rejection = cycle.rejection or cycle.filter(node)
-        if rejection is not None and not rejection.plugin.helped_by_preemption:
+        if not _may_help(cycle, node):
             reasons[NOT_HELPFUL] += 1
             continue
         victims = _victims(cycle, node, budgets)
@@ -82,11 +82,12 @@ def preempt(
     return f"0/{len(snapshot.nodes)} nodes are available: {', '.join(parts)}."
 
 
-def _makes_room_already(pod: PodInfo, snapshot: Snapshot) -> bool:
-    """Victims of an earlier preemption for this pod have not ended yet."""
-    node = snapshot.by_name.get(pod.nominated_node)
-    others = () if node is None else node.pods.values()
-    return any(other.deleting and other.priority < pod.priority for other in others)
+def _may_help(cycle: Cycle, node: NodeInfo) -> bool:
+    """Whether the node might have the pod if it had fewer others."""
+    if cycle.rejection is not None:
+        return False
+    rejection = cycle.filter(node)
+    return rejection is None or rejection.plugin.helped_by_preemption
 
 
 def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preemption | Sequence[str]:
@@ -95,15 +96,14 @@ def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preempt
     lower = [other for other in node.pods.values() if other.priority < pod.priority]
     if not lower:
         return (NO_VICTIMS,)
-    promised = cycle.snapshot.promised(node, pod)
-    trial = promised.without(other.key for other in lower)
-    if rejection := cycle.replacing(trial).filter(trial):
+    trial = node.without(other.key for other in lower)
+    if rejection := cycle.replacing(trial).filter_promised(trial):
         return rejection.reasons
     protected = _protected(sorted(lower, key=_importance), budgets)
     victims, violations = [], 0
     for other in sorted(lower, key=lambda one: (one.key not in protected, _importance(one))):
         trial.add(other)
-        if cycle.replacing(trial).filter(trial):
+        if cycle.replacing(trial).filter_promised(trial):
             trial.remove(other.key)
             victims.append(other)
             violations += other.key in protected

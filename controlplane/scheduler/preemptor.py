@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from podling.aiokit.clock import WallClock
 from podling.controlplane.scheduler import preemption
-from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.pod_info import PREEMPTION_BY_SCHEDULER, PodInfo
 from podling.controlplane.scheduler.preemption import Budget, Preemption
 from podling.controlplane.scheduler.profiles import Profile
 from podling.controlplane.scheduler.snapshot import Cluster
@@ -100,7 +100,7 @@ class Preemptor:
         condition = {
             "type": disruption.TARGET,
             "status": "True",
-            "reason": "PreemptionByScheduler",
+            "reason": PREEMPTION_BY_SCHEDULER,
             "message": f"{pod.scheduler_name}: preempting to accommodate a higher priority pod",
             "lastTransitionTime": timestamps.format_time(self._clock()),
         }

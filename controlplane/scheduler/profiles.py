@@ -100,10 +100,20 @@ class Profile:
         plugins = [each.plugin for each in self.plugins if each.plugin.name in rejected_by]
         if not isinstance(change, NodeChange):
             return any(plugin.woken_by(pod, change) for plugin in plugins)
+        if change.node.facts.name == pod.nominated_node and not self._is_worth_waiting(pod, change):
+            return True
         lower = (other.priority < pod.priority for other in change.node.pods.values())
         if self.preempts and pod.preempts and not pod.nominated_node and any(lower):
             plugins = [plugin for plugin in plugins if not plugin.helped_by_preemption]
         return all(plugin.woken_by(pod, change) for plugin in plugins)
+
+    def _is_worth_waiting(self, pod: PodInfo, change: NodeChange) -> bool:
+        """Whether the pod's nominated node still has victims, and could take it after them."""
+        return change.node.has_victims_of(pod) and all(
+            each.plugin.woken_by(pod, change)
+            for each in self.plugins
+            if each.filters and not each.plugin.helped_by_preemption
+        )
 
 
 def default_plugins(listers: Listers) -> Mapping[str, EnabledPlugin]:

@@ -179,7 +179,9 @@ class Scheduler:
         known = self._waiting.get(info.key)
         if known == info:
             return
+        known = known or self._cluster.pod(info.key)
         if known is not None and known.uid != info.uid:
+            # A new list shows the successor of a pod, and not its deletion.
             self._pod_gone(info.key)
         # While its binding is under way, what changed counts only if that fails.
         self._waiting[info.key] = info
@@ -293,6 +295,7 @@ class Scheduler:
         """Make room for the pod if that can be; returns what is to be said if it cannot."""
         found = self._preemptor.find(pod, self._cluster, profile)
         if isinstance(found, Preemption):
+            self._withdraw(pod.key)
             displaced = self._cluster.nominate(pod, found.node_name)
             if displaced:
                 self._wake([other.key for other in displaced])

@@ -116,6 +116,10 @@ class Cluster:
     def node(self, name: str) -> NodeInfo | None:
         return self._nodes.get(name)
 
+    def pod(self, key: str) -> PodInfo | None:
+        """One that is bound or assumed."""
+        return self._pods.get(key)
+
     def set_node(self, facts: NodeFacts) -> bool:
         """The node is so; whether that is news."""
         node = self._nodes.get(facts.name)

@@ -89,6 +89,15 @@ def a_pod(name: str = "p", **more: Any) -> PodInfo:
     return pod_info(pod(name, **more))
 
 
+def terminating(name: str, reason: str = "PreemptionByScheduler", **more: Any) -> PodInfo:
+    """A pod that is being deleted; `reason` is that of its condition DisruptionTarget."""
+    made = pod(name, phase="Running", **more)
+    made["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    condition = {"type": "DisruptionTarget", "status": "True", "reason": reason}
+    made["status"]["conditions"] = [condition]
+    return pod_info(made)
+
+
 def a_node(name: str = "n1", running: Iterable[PodInfo] = (), **more: Any) -> NodeInfo:
     info = NodeInfo(node_facts(node(name, **more)))
     for each in running:

@@ -1,5 +1,6 @@
 """Which pods make room; all take one core."""
 
+from dataclasses import replace
 from random import Random
 from typing import Any
 
@@ -13,7 +14,7 @@ from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.preemption import Budget, Preemption
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects import label_selectors
-from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile
+from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile, terminating
 
 CORE = {"cpu": "1"}
 
@@ -106,3 +107,44 @@ def test_a_budget_knows_whom_it_has_lost() -> None:
     guarded = [running(name, 1, labels={"app": "db"}) for name in "abc"]
     budget = Budget("default", label_selectors.parse("app=db"), 2)
     assert budget.after([*guarded[:1], running("other", 1)]).allowed == 1
+
+
+UNREACHABLE = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
+
+
+@pytest.mark.parametrize(
+    ("nominated", "waits"),
+    [
+        (full("n1", terminating("a", requests=CORE, priority=2)), True),
+        # Its victim will never be reported to have ended.
+        (full("n1", terminating("a", requests=CORE, priority=2), taints=[UNREACHABLE]), False),
+        # Nobody's victim, and perhaps held by a finalizer.
+        (full("n1", terminating("a", "EvictionByEvictionAPI", requests=CORE, priority=2)), False),
+    ],
+)
+def test_a_preemptor_waits_only_for_victims_on_a_node_that_can_have_it(
+    nominated: NodeInfo, waits: bool
+) -> None:
+    pod = replace(running("important", 10), nominated_node="n1")
+    nodes = (nominated, full("n2", running("b", 1)))
+    found = preemption.preempt(pod, Snapshot.of(nodes), a_profile(), ())
+    assert found == (preemption.WAITING if waits else Preemption("n2", (running("b", 1),)))
+
+
+def near(selector: dict[str, Any]) -> dict[str, Any]:
+    term = {"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}
+    return {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+
+
+@pytest.mark.parametrize(
+    "selector",
+    [
+        {"matchLabels": {"app": "only-nominated"}},
+        {"matchExpressions": [{"key": "unreadable", "operator": "In"}]},
+    ],
+)
+def test_nobody_goes_for_a_pod_that_could_not_take_the_room(selector: dict[str, Any]) -> None:
+    rival = a_pod("rival", priority=10, labels={"app": "only-nominated"})
+    snapshot = Snapshot.of((full("n1", running("a", 1)),), {"n1": {rival.key: rival}})
+    pod = running("important", 10, affinity=near(selector))
+    assert isinstance(preemption.preempt(pod, snapshot, a_profile(), ()), str)

@@ -1,5 +1,6 @@
 """Whom a change of the cluster wakes."""
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -12,7 +13,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     PodChange,
 )
 from podling.controlplane.scheduler.queueing_hints import QueueingHints
-from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile
+from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile, terminating
 
 FITS = frozenset({"NodeResourcesFit"})
 CACHE = {"labelSelector": {"matchLabels": {"app": "cache"}}, "topologyKey": "zone"}
@@ -70,3 +71,23 @@ def test_only_pods_that_may_profit_are_woken(
     assert hints.woken_by(change) == (["default/p"] if woken else [])
     hints.forget("default/p")
     assert hints.woken_by(change) == []
+
+
+VICTIM = terminating("victim", requests={"cpu": "3"})
+
+
+@pytest.mark.parametrize(
+    ("node", "woken"),
+    [
+        (a_node("n1", [VICTIM]), False),
+        (a_node("n1", [VICTIM], taints=[TAINT]), True),
+        # Its victims are gone, but another pod has taken the room.
+        (full("4"), True),
+        (a_node("n2", [a_pod("a", requests={"cpu": "3"})]), False),
+    ],
+)
+def test_a_preemptor_is_woken_when_waiting_is_of_no_use(node: NodeInfo, woken: bool) -> None:
+    hints = QueueingHints()
+    pod = replace(a_pod(requests={"cpu": "2"}, priority=1), nominated_node="n1")
+    hints.record(pod, a_profile(), FITS)
+    assert bool(hints.woken_by(NodeChange(node))) == woken

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from random import Random
 from typing import Any
 
+import orjson
 import pytest
 
 from podling.controlplane.scheduler import batch
@@ -240,6 +241,19 @@ async def test_room_that_was_promised_to_a_deleted_pod_is_used(client: Client) -
         await bound(client, small="n1")
 
 
+async def test_a_preemptor_whose_node_is_lost_makes_room_on_another(client: Client) -> None:
+    core = {"cpu": "1"}
+    stuck = pod("stuck", requests=core, node_name="n1")
+    other = pod("other", requests=core, node_name="n2", priority=1, terminationGracePeriodSeconds=0)
+    await make(client, node("n1", cpu="1"), node("n2", cpu="1"), stuck, other)
+    async with scheduling_with(client):
+        await make(client, pod("high", requests=core, priority=9))
+        await reported(client, "Preempted")
+        lost = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
+        await client.patch(kinds.NODE, "n1", {"spec": {"taints": [lost]}})
+        await bound(client, high="n2")
+
+
 async def test_many_preemptors_each_get_room_of_their_own(client: Client) -> None:
     """Each preempts one pod, no more, and all are placed where they were nominated."""
     await make(client, *(node(f"n{number}", cpu="2") for number in range(4)))
@@ -348,6 +362,20 @@ async def test_a_pod_deleted_and_made_again_under_its_name_is_a_new_pod(
             await make(client, pod("p", requests={"cpu": "1"}))
             await bound(client, p="n1")
             await client.delete(kinds.POD, "p", "default", grace_period_seconds=0)
+
+
+async def test_a_pod_is_not_kept_out_by_an_earlier_one_whose_deletion_was_missed(
+    client: Client,
+) -> None:
+    """As after a watch has expired: the new list has another pod under the same name."""
+    await make(client, node("n1"))
+    async with scheduling_with(client) as informers:
+        await informers.wait_synced()
+        earlier = pod("db", host_port=5432, node_name="n1")
+        earlier["metadata"]["resourceVersion"] = "1"
+        informers.informer(kinds.POD).put(earlier, orjson.dumps(earlier))
+        await make(client, pod("db", host_port=5432))
+        await bound(client, db="n1")
 
 
 async def test_many_pods_are_bound_within_the_bound_of_bindings_in_flight(
