@@ -1,16 +1,19 @@
 """What the cluster's zone answers to a question. Pure."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from podling.proxy.dns import names
-from podling.proxy.dns.records import ServiceRecords, Zone
+from podling.proxy.dns.records import Host, ServiceRecords, Zone
 
 VERSION = "1.1.0"
 """Of the Kubernetes DNS specification."""
 WEIGHT_TOTAL = 100
 ALIASES_MAX = 8
 """Of Services that stand for one another, how many are followed: they may go round in circles."""
+
+_OfService = names.ServiceName | names.EndpointName | names.PortName
 
 
 class Record(NamedTuple):
@@ -55,18 +58,12 @@ def answer(
             return _typed(name, type_, "A", [address])
         case names.Parent(namespace):
             return NODATA if not namespace or namespace in zone.namespaces else NXDOMAIN
-        case names.ServiceName(namespace, service):
-            found = zone.services.get((namespace, service))
-            if found is not None and found.external_name:
+        case names.ServiceName() | names.EndpointName() | names.PortName() as asked:
+            found = zone.services.get((asked.namespace, asked.service), ServiceRecords())
+            if found.external_name and isinstance(asked, names.ServiceName):
                 target = found.external_name.lower().rstrip(".") + "."
                 return _alias(name, type_, target, zone, domain, aliases)
-            return _service(name, type_, found)
-        case names.EndpointName(namespace, service, endpoint):
-            return _endpoint(name, type_, zone.services.get((namespace, service)), endpoint)
-        case names.PortName() as port:
-            return _port(
-                name, type_, zone.services.get((port.namespace, port.service)), port, domain
-            )
+            return _service(name, type_, asked, _hosts(asked, found), domain)
     return NXDOMAIN
 
 
@@ -89,41 +86,44 @@ def _alias(
     return replace(found, records=(alias, *found.records))
 
 
-def _service(name: str, type_: str, found: ServiceRecords | None) -> Answer:
-    if found is None:
-        return NXDOMAIN
-    if not found.cluster_ips and not found.endpoints:
-        return NXDOMAIN  # headless, and no endpoint is ready
-    addresses = found.cluster_ips or tuple(endpoint.address for endpoint in found.endpoints)
-    return _typed(name, type_, "A", list(addresses))
-
-
-def _endpoint(name: str, type_: str, found: ServiceRecords | None, endpoint: str) -> Answer:
-    addresses = [e.address for e in found.endpoints if e.hostname == endpoint] if found else []
-    return _typed(name, type_, "A", addresses) if addresses else NXDOMAIN
-
-
-def _port(
-    name: str, type_: str, found: ServiceRecords | None, asked: names.PortName, domain: str
-) -> Answer:
-    ports = [
-        port.number
-        for port in (found.ports if found else ())
+def _hosts(asked: _OfService, found: ServiceRecords) -> Sequence[Host]:
+    """Those that the name stands for, each with the ports that it does."""
+    if isinstance(asked, names.EndpointName):
+        return [host for host in found.endpoints if host.hostname == asked.endpoint]
+    hosts = found.cluster_ips or found.endpoints
+    if isinstance(asked, names.ServiceName):
+        return hosts
+    return [
+        host._replace(ports=(port,))
+        for host in hosts
+        for port in host.ports
         if (port.name, port.protocol) == (asked.port, asked.protocol)
     ]
-    if found is None or not ports:
+
+
+def _service(
+    name: str, type_: str, asked: _OfService, hosts: Sequence[Host], domain: str
+) -> Answer:
+    """Every name has SRV records, as with CoreDNS; that of a port has no address."""
+    if not hosts:
         return NXDOMAIN
-    base = f"{asked.service}.{asked.namespace}.svc.{domain}."
-    targets = [(f"{e.hostname}.{base}", e.address) for e in found.endpoints] or [
-        (base, address) for address in found.cluster_ips
+    of_port = isinstance(asked, names.PortName)
+    if type_ == "SRV" or (of_port and type_ == "ANY"):
+        return _srv(name, hosts, f"{asked.service}.{asked.namespace}.svc.{domain}.")
+    addresses = list(dict.fromkeys(host.address for host in hosts))
+    return NODATA if of_port else _typed(name, type_, "A", addresses)
+
+
+def _srv(name: str, hosts: Sequence[Host], service: str) -> Answer:
+    found = [
+        (port.number, f"{host.hostname}.{service}" if host.hostname else service, host.address)
+        for host in hosts
+        for port in host.ports
     ]
-    if not targets:
-        return NXDOMAIN
-    if type_ not in ("SRV", "ANY"):
-        return NODATA
-    weight = max(1, WEIGHT_TOTAL // len(targets))
+    targets = dict.fromkeys(f"{port} {target}" for port, target, _ in found)
+    weight = max(1, WEIGHT_TOTAL // max(1, len(targets)))
     return Answer(
         True,
-        tuple(Record(name, "SRV", f"0 {weight} {p} {t}") for p in ports for t, _ in targets),
-        tuple(Record(target, "A", address) for target, address in targets),
+        tuple(Record(name, "SRV", f"0 {weight} {target}") for target in targets),
+        tuple(dict.fromkeys(Record(target, "A", address) for _, target, address in found)),
     )

@@ -3,11 +3,14 @@
 Grammar, after the Kubernetes DNS-based service discovery specification 1.1.0, in zone Z:
 
     SERVICE.NAMESPACE.svc.Z                    a Service: cluster IP, or endpoints if headless
-    ENDPOINT.SERVICE.NAMESPACE.svc.Z           one endpoint of a headless Service, by its hostname
+    ENDPOINT.SERVICE.NAMESPACE.svc.Z           one endpoint of a Service, by its hostname
     _PORT._PROTOCOL.SERVICE.NAMESPACE.svc.Z    a named port, as SRV
     A-B-C-D.NAMESPACE.pod.Z                    the address A.B.C.D itself
     dns-version.Z                              the version of the specification, as TXT
     D.C.B.A.in-addr.arpa                       the name of the Service or endpoint at A.B.C.D
+
+Beyond it, as with CoreDNS: endpoints have names also where their Service is not headless, and the
+first two forms have SRV records of all their ports.
 
 Names are compared without regard to case (RFC 1035, section 2.3.3).
 """

@@ -14,30 +14,31 @@ from podling.kube.objects.meta import Object
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 
 
-class NamedEndpoint(NamedTuple):
-    """One endpoint of a headless Service."""
-
-    hostname: str
-    """The pod's hostname, or its address with dashes where it has none."""
-    address: str
-
-
 class Port(NamedTuple):
     name: str
+    """May be empty."""
     protocol: str
     """Lower case, as in `_tcp`."""
     number: int
+
+
+class Host(NamedTuple):
+    """An endpoint of a Service, or its cluster IP."""
+
+    hostname: str
+    """The pod's hostname, or its address with dashes where it has none; empty for a cluster IP."""
+    address: str
+    ports: tuple[Port, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceRecords:
     """What one Service puts into the zone."""
 
-    cluster_ips: tuple[str, ...] = ()
+    cluster_ips: tuple[Host, ...] = ()
     """Empty for a headless Service."""
-    endpoints: tuple[NamedEndpoint, ...] = ()
-    """Of a headless Service: those that are ready, or all where it publishes them so."""
-    ports: tuple[Port, ...] = ()
+    endpoints: tuple[Host, ...] = ()
+    """Those that are ready, or all where the Service publishes them so."""
     external_name: str = ""
     """Of an ExternalName Service: the name that it stands for."""
 
@@ -61,7 +62,6 @@ class ServiceFacts(NamedTuple):
     """Namespace and name."""
     records: ServiceRecords
     """Without endpoints."""
-    headless: bool
     everybody: bool
     """Endpoints that are not ready are published too."""
 
@@ -71,9 +71,8 @@ class SliceFacts(NamedTuple):
 
     service: tuple[str, str]
     """Namespace and name."""
-    ready: frozenset[NamedEndpoint]
-    unready: frozenset[NamedEndpoint]
-    ports: frozenset[Port]
+    ready: frozenset[Host]
+    unready: frozenset[Host]
 
 
 def read_service(service: Object) -> ServiceFacts:
@@ -81,29 +80,25 @@ def read_service(service: Object) -> ServiceFacts:
     key = (meta.namespace(service), meta.name(service))
     if spec.get("type") == "ExternalName":
         found = ServiceRecords(external_name=spec.get("externalName", ""))
-        return ServiceFacts(key, found, headless=False, everybody=False)
-    addresses = tuple(ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP", "")] if ip)
-    if addresses == ("None",):
-        everybody = bool(spec.get("publishNotReadyAddresses"))
-        return ServiceFacts(key, ServiceRecords(), headless=True, everybody=everybody)
-    found = ServiceRecords(cluster_ips=addresses, ports=tuple(_ports(spec)))
-    return ServiceFacts(key, found, headless=False, everybody=False)
+        return ServiceFacts(key, found, everybody=False)
+    addresses = spec.get("clusterIPs") or [spec.get("clusterIP")]
+    hosts = tuple(Host("", ip, _ports(spec)) for ip in addresses if ip and ip != "None")
+    return ServiceFacts(key, ServiceRecords(hosts), bool(spec.get("publishNotReadyAddresses")))
 
 
 def read_slice(endpoint_slice: Object) -> SliceFacts:
-    endpoints: dict[bool, set[NamedEndpoint]] = {True: set(), False: set()}
-    ipv4 = endpoint_slice.get("addressType") == "IPv4"
+    endpoints: dict[bool, set[Host]] = {True: set(), False: set()}
+    ipv4, ports = endpoint_slice.get("addressType") == "IPv4", _ports(endpoint_slice)
     for endpoint in (ipv4 and endpoint_slice.get("endpoints")) or ():
         ready = (endpoint.get("conditions") or {}).get("ready", True) is not False
         for address in endpoint.get("addresses") or ():
-            name = endpoint.get("hostname") or address.replace(".", "-")
-            endpoints[ready].add(NamedEndpoint(name, address))
+            name = endpoint.get("hostname") or _dashed(address)
+            endpoints[ready].add(Host(name, address, ports))
     owner = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL, "")
     return SliceFacts(
         (meta.namespace(endpoint_slice), owner),
         frozenset(endpoints[True]),
         frozenset(endpoints[False]),
-        frozenset(_ports(endpoint_slice)),
     )
 
 
@@ -113,30 +108,45 @@ def build(services: Iterable[ServiceFacts], slices: Iterable[SliceFacts]) -> Zon
     for endpoint_slice in slices:
         slices_of.setdefault(endpoint_slice.service, []).append(endpoint_slice)
     records: dict[tuple[str, str], ServiceRecords] = {}
-    reverse: dict[str, str] = {}
     for service in services:
-        key, found = service.key, service.records
-        if service.headless:
-            found = _headless(service, slices_of.get(key, ()))
-        records[key] = found
-        name = f"{key[1]}.{key[0]}.svc"
-        reverse.update((address, name) for address in found.cluster_ips)
-        reverse.update((e.address, f"{e.hostname}.{name}") for e in found.endpoints)
-    return Zone(records, reverse, frozenset(namespace for namespace, _ in records))
+        found = service.records
+        if not found.external_name:
+            found = replace(found, endpoints=_published(service, slices_of.get(service.key, ())))
+        records[service.key] = found
+    return Zone(records, _reverse(records), frozenset(namespace for namespace, _ in records))
 
 
-def _headless(service: ServiceFacts, slices: Sequence[SliceFacts]) -> ServiceRecords:
+def _published(service: ServiceFacts, slices: Sequence[SliceFacts]) -> tuple[Host, ...]:
     endpoints = {endpoint for one in slices for endpoint in one.ready}
     if service.everybody:
         endpoints |= {endpoint for one in slices for endpoint in one.unready}
-    ports = {port for one in slices for port in one.ports}
-    return replace(service.records, endpoints=tuple(sorted(endpoints)), ports=tuple(sorted(ports)))
+    return tuple(sorted(endpoints))
 
 
-def _ports(holder: Object) -> list[Port]:
-    """The named ports of a Service's spec, or of a slice."""
-    return [
-        Port(port["name"], (port.get("protocol") or "TCP").lower(), port["port"])
+def _reverse(records: Mapping[tuple[str, str], ServiceRecords]) -> dict[str, str]:
+    """Of the names of a pod, that with its hostname counts: peers know it by that one."""
+    dashed: dict[str, str] = {}
+    named: dict[str, str] = {}
+    services: dict[str, str] = {}
+    for (namespace, service), found in records.items():
+        name = f"{service}.{namespace}.svc"
+        services.update((host.address, name) for host in found.cluster_ips)
+        for hostname, address, _ in found.endpoints:
+            if hostname != _dashed(address):
+                named[address] = f"{hostname}.{name}"
+            elif not found.cluster_ips:
+                dashed[address] = f"{hostname}.{name}"
+    return dashed | named | services
+
+
+def _dashed(address: str) -> str:
+    return address.replace(".", "-")
+
+
+def _ports(holder: Object) -> tuple[Port, ...]:
+    """Of a Service's spec, or of a slice."""
+    return tuple(
+        Port(port.get("name") or "", (port.get("protocol") or "TCP").lower(), port["port"])
         for port in holder.get("ports") or ()
-        if port.get("name") and port.get("port")
-    ]
+        if port.get("port")
+    )

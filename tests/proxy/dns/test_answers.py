@@ -68,6 +68,53 @@ def test_a_headless_port_is_an_srv_record_for_each_endpoint() -> None:
     ]
 
 
+PEERS = zone(
+    [service("db", "None"), service(ports=[{"port": 80}]), service("metrics", "None")],
+    [
+        endpoint_slice([endpoint("127.23.65.2", hostname="db-0")], "db", 5432, "sql"),
+        endpoint_slice([endpoint("127.23.66.2", hostname="db-1")], "db", 5433, "sql"),
+        endpoint_slice([endpoint("127.23.65.2")], "metrics", 9090, ""),
+        endpoint_slice([endpoint("127.23.65.3", hostname="web-0"), endpoint("127.23.66.3")]),
+        endpoint_slice([endpoint("127.23.67.3", hostname="web-2", ready=False)]),
+    ],
+)
+SUFFIX = ".default.svc.cluster.local."
+
+
+@pytest.mark.parametrize(
+    ("name", "type_", "expected"),
+    [
+        # How members of a StatefulSet find each other.
+        ("db", "SRV", ["0 50 5432 db-0.db", "0 50 5433 db-1.db"]),
+        ("db-1.db", "SRV", ["0 100 5433 db-1.db"]),
+        ("metrics", "SRV", ["0 100 9090 127-23-65-2.metrics"]),
+        ("web", "SRV", ["0 100 80 web"]),
+        # A named target port is another number in each pod.
+        ("_sql._tcp.db", "SRV", ["0 50 5432 db-0.db", "0 50 5433 db-1.db"]),
+        # The Service has a cluster IP.
+        ("web", "A", ["127.23.0.9"]),
+        ("web-0.web", "A", ["127.23.65.3"]),
+        ("127-23-66-3.web", "A", ["127.23.66.3"]),
+        ("web-2.web", "A", []),
+    ],
+)
+def test_services_and_their_endpoints_have_addresses_and_ports(
+    name: str, type_: str, expected: list[str]
+) -> None:
+    found = answer(name + SUFFIX, type_, PEERS, DOMAIN)
+    assert found is not None
+    assert [record.data.removesuffix(SUFFIX) for record in found.records] == expected
+
+
+@pytest.mark.parametrize(("address", "name"), [("2.65", "db-0.db"), ("3.65", "web-0.web")])
+def test_an_address_has_the_hostname_of_its_pod_whoever_else_selects_it(
+    address: str, name: str
+) -> None:
+    found = answer(f"{address}.23.127.in-addr.arpa.", "PTR", PEERS, DOMAIN)
+    assert found is not None
+    assert [record.data for record in found.records] == [name + SUFFIX]
+
+
 def test_an_external_name_is_an_alias_with_what_it_leads_to() -> None:
     """A C library does not ask for the address of the alias by itself."""
     outside = ask("elsewhere.default.svc.cluster.local")
