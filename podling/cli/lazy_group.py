@@ -1,10 +1,11 @@
 """A group of commands whose modules are imported only when they are called, to start fast."""
 
-import importlib
 from collections.abc import Mapping
 from typing import Any
 
 import click
+
+from podling.launcher.preloading import preload
 
 
 class LazyGroup(click.Group):
@@ -24,5 +25,5 @@ class LazyGroup(click.Group):
 def load_command(place: str) -> click.Command:
     """Import the command at `module:attribute`."""
     module, attribute = place.split(":")
-    command: click.Command = getattr(importlib.import_module(module), attribute)
+    command: click.Command = getattr(preload(module), attribute)
     return command

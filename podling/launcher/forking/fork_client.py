@@ -13,7 +13,7 @@ from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
 
 NAME = "forkserver"
-MODULE = "podling.launcher.forking.processes"
+MODULE = "podling.launcher.forking"
 READ_ONLY = ("-I", "-m", "podling.node.runtime.shim.read_only_python")
 """It forks shims, whose executable containers must not be able to change."""
 TIMEOUT = 60.0

@@ -1,17 +1,9 @@
-"""The program of the fork server: loads programs, and forks the cluster's processes from them.
-
-    python -m podling.launcher.forking.processes DIRECTORY LISTENER LOCK [TETHER]
-
-LISTENER is the descriptor of the shared API listener, LOCK that of this process's lock, taken
-already, TETHER (if given) that of a pipe: when its other end closes, everything is killed and
-DIRECTORY removed.
-"""
+"""The program of the fork server: loads programs, and forks the cluster's processes from them."""
 
 import gc
 import logging
 import os
 import socket
-import sys
 from pathlib import Path
 from typing import Protocol, cast
 
@@ -20,9 +12,9 @@ from setproctitle import setproctitle
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
-from podling.launcher import cluster_file, cluster_network, credentials
+from podling.launcher import cluster_file, cluster_network, credentials, preloading
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
-from podling.launcher.forking import fork_server, preloading, process_lock, warm_server
+from podling.launcher.forking import fork_server, process_lock, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
@@ -58,9 +50,8 @@ class Processes:
         ClusterFileError for a strange name.
         """
         program = _program(self._cluster(), name)
-        if f"{PROGRAMS}.{program}" not in sys.modules:
-            preloading.preload(f"{PROGRAMS}.{program}")
-        return cast(Program, sys.modules[f"{PROGRAMS}.{program}"])
+        with preloading.without_system_authorities():
+            return cast(Program, preloading.preload(f"{PROGRAMS}.{program}"))
 
     def load_first(self) -> None:
         self.load(self._cluster().process_names[0])
@@ -140,10 +131,6 @@ def serve(root: Path, descriptors: Descriptors) -> int:
     return 0
 
 
-def main() -> int:
-    root, *descriptors = sys.argv[1:]
+def main(root: str, *descriptors: str) -> int:
+    """`serve`, with the arguments of the command line in `__main__`."""
     return serve(Path(root), Descriptors(*map(int, descriptors)))
-
-
-if __name__ == "__main__":
-    sys.exit(main())

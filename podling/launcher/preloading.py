@@ -1,4 +1,4 @@
-"""Imports a program into the fork server, which is most of the time that a new cluster takes."""
+"""Imports a command or a program quickly: imports are most of the time that a new cluster takes."""
 
 import contextlib
 import dataclasses
@@ -7,9 +7,10 @@ import importlib
 import importlib.util
 import marshal
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
-from types import CodeType
+from types import CodeType, ModuleType
 from typing import Any
 
 from podling.launcher.private_files import write_private
@@ -18,24 +19,26 @@ AUTHORITIES = "SSL_CERT_FILE"
 """Where OpenSSL looks for the system's certificate authorities."""
 
 
-def preload(module: str) -> None:
+def preload(module: str) -> ModuleType:
     """Import it, and leave what was imported to no collector.
 
     Passes of the collector would find nothing, and copy every page that forked processes share.
     """
+    if module in sys.modules:
+        return sys.modules[module]
     cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
     gc.disable()
     try:
-        with _without_system_authorities(), cached_dataclasses(cache):
-            importlib.import_module(module)
+        with cached_dataclasses(cache):
+            return importlib.import_module(module)
     finally:
         gc.freeze()
         gc.enable()
 
 
 @contextlib.contextmanager
-def _without_system_authorities() -> Iterator[None]:
-    """aiohttp loads them for connections that name no authority; ours do."""
+def without_system_authorities() -> Iterator[None]:
+    """aiohttp loads them on import, for connections that name no authority; a cluster's do."""
     authorities = os.environ.get(AUTHORITIES)
     os.environ[AUTHORITIES] = os.devnull
     try:
