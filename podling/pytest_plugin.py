@@ -37,7 +37,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
         "podling(fresh=False, replicas=1, nodes=1, hollow_nodes=0, controllers='*'): "
-        "the cluster for this test; fresh=True makes one for this test alone",
+        "the cluster for this test; fresh=True makes one for this test alone, "
+        "by default of three replicas and three nodes",
     )
 
 
