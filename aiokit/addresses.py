@@ -1,13 +1,21 @@
 """Addresses to listen on, and to connect from."""
 
 import contextlib
+import ctypes
 import socket
+import struct
+from collections.abc import Sequence
+from ipaddress import IPv4Network, IPv6Network
 
 BACKLOG = 1024
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 IP_FREEBIND = 15
 IP_BIND_ADDRESS_NO_PORT = 24
 """linux/in.h: the port is chosen by `connect`, so that more than 28,000 connections fit."""
+_SO_ATTACH_FILTER, _SO_DETACH_FILTER = 26, 27
+_LOAD_WORD, _AND, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x54, 0x15, 0x06
+_SOURCE_ADDRESS = 0xFFF00000 + 12
+"""linux/filter.h: SKF_NET_OFF, and the place in an IPv4 header."""
 
 
 def family_of(address: str) -> socket.AddressFamily:
@@ -31,6 +39,29 @@ def listen(address: str, port: int, protocol: str, *, shared: bool = False) -> s
             listener.listen(BACKLOG)
         undo.pop_all()
     return listener
+
+
+def accept_only(listener: socket.socket, sources: Sequence[IPv4Network | IPv6Network]) -> None:
+    """Have the kernel drop what comes from elsewhere; without `sources`, nothing any more.
+
+    It does nothing for IPv6, and where the kernel refuses socket filters.
+    """
+    with contextlib.suppress(OSError):
+        if not sources or listener.family != socket.AF_INET:
+            listener.setsockopt(socket.SOL_SOCKET, _SO_DETACH_FILTER, 0)
+            return
+        steps = []
+        for network in (each for each in sources if isinstance(each, IPv4Network)):
+            steps += [
+                (_LOAD_WORD, 0, 0, _SOURCE_ADDRESS),
+                (_AND, 0, 0, int(network.netmask)),
+                (_JUMP_IF_EQUAL, 0, 1, int(network.network_address)),
+                (_RETURN, 0, 0, 0xFFFFFFFF),
+            ]
+        steps.append((_RETURN, 0, 0, 0))
+        code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in steps))
+        program = struct.pack("HP", len(steps), ctypes.addressof(code))
+        listener.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
 
 
 def is_local(address: str) -> bool:

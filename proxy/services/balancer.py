@@ -66,7 +66,7 @@ class Balancer:
         """The endpoints to try for a connection from `client`, best first; maybe none."""
         route = self.route.for_client(client)
         candidates = route.endpoints
-        if not candidates or not route.admits(client):
+        if not candidates or not self.route.admits(client):
             return ()
         if route.affinity_seconds and (own := self.affinities.find(route, client, now)):
             start = candidates.index(own)

@@ -1,7 +1,8 @@
 """Makes the open sockets equal the routing table.
 
 A frontend without endpoints has no socket, so its clients are refused, as kube-proxy rejects them:
-`until nc -z db 5432` waits for the database, not for the proxy.
+`until nc -z db 5432` waits for the database, not for the proxy. Where only those outside the
+cluster have no endpoints, their packets are dropped, so that a load balancer's check fails.
 """
 
 import contextlib
@@ -61,6 +62,12 @@ class _Listener:
     balancer: Balancer
     at: Frontend
     serving: Serving
+    listening: socket.socket
+
+    def reroute(self, route: Route) -> None:
+        if route.only_for != self.balancer.route.only_for:
+            addresses.accept_only(self.listening, route.only_for)
+        self.balancer.route = route
 
 
 class Listeners:
@@ -82,7 +89,7 @@ class Listeners:
                 self._report(frontend, route, "AddressRefused", route.problem)
         for frontend, listener in list(self._open.items()):
             if frontend in wanted:
-                listener.balancer.route = wanted[frontend]
+                listener.reroute(wanted[frontend])
             else:
                 self._open.pop(frontend).serving.close()
                 await self._sockets.release(listener.at)
@@ -113,8 +120,10 @@ class Listeners:
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
         balancer = Balancer(route, self._sockets.affinities)
         outbound = Outbound(partial(self._source_socket, frontend, balancer), self._sockets.ports)
-        serving = await self._relays.serve(await self._sockets.listen(at), balancer, outbound)
-        self._open[frontend] = _Listener(balancer, at, serving)
+        listening = await self._sockets.listen(at)
+        addresses.accept_only(listening, route.only_for)
+        serving = await self._relays.serve(listening, balancer, outbound)
+        self._open[frontend] = _Listener(balancer, at, serving, listening)
 
     def _source_socket(
         self, frontend: Frontend, balancer: Balancer, kind: int, client: str, endpoint: str
@@ -125,7 +134,7 @@ class Listeners:
         if not balancer.route.local or client == endpoint:
             return None
         found = self._sockets.source_socket(kind, client, endpoint)
-        if found is None:
+        if found is None and balancer.route.for_client(client).local:
             text = (
                 f"endpoint {endpoint} sees the node's address in place of the client's, {client}: "
                 "externalTrafficPolicy Local keeps it for pods with a network namespace (as root)"

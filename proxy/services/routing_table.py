@@ -22,10 +22,13 @@ from podling.kube.objects.meta import Object
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 """Of a Service that another proxy serves."""
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
+HEADLESS_LABEL = "service.kubernetes.io/headless"
+"""Of an EndpointSlice that is for DNS alone."""
 AFFINITY_SECONDS = 10800
 """Upstream's default of sessionAffinityConfig.clientIP.timeoutSeconds."""
 
 Network = IPv4Network | IPv6Network
+ANYWHERE = (IPv4Network("0.0.0.0/0"), IPv6Network("::/0"))
 
 
 class ProxyNode(NamedTuple):
@@ -74,18 +77,28 @@ class Route:
     affinity_seconds: int = 0
     """How long a client address stays with its endpoint; 0: no session affinity."""
     local: bool = False
-    """externalTrafficPolicy Local: the endpoints are this node's, and see the client's address."""
+    """externalTrafficPolicy Local: the endpoints see the client's address."""
     source_ranges: tuple[Network, ...] = ()
     """loadBalancerSourceRanges: the clients that are served; none: all."""
     by_client: "tuple[tuple[Network, Route], ...]" = ()
-    """internalTrafficPolicy Local on a shared machine: the route for the clients of each node."""
+    """Where a traffic policy gives some clients fewer of the endpoints; the first match counts."""
     chosen_by: Literal["", "spec", "status"] = ""
     """The frontend is an external IP (spec) or a load balancer's (status); empty: allocated."""
     problem: str = ""
     """Why the frontend or some of its endpoints are not served."""
 
     def for_client(self, client: str) -> "Route":
-        return next((route for own, route in self.by_client if ip_address(client) in own), self)
+        if not self.by_client:
+            return self
+        address = ip_address(client)
+        return next((route for own, route in self.by_client if address in own), self)
+
+    @property
+    def only_for(self) -> tuple[Network, ...]:
+        """The clients that have endpoints, if all others have none; else empty."""
+        if any(own in ANYWHERE and not route.endpoints for own, route in self.by_client):
+            return tuple(own for own, route in self.by_client if route.endpoints)
+        return ()
 
     def admits(self, client: str) -> bool:
         ranges = self.source_ranges
@@ -186,6 +199,8 @@ def read_service(service: Object) -> Service:
 
 def read_slice(endpoint_slice: Object) -> list[PortEndpoints]:
     """One for each port."""
+    if HEADLESS_LABEL in meta.labels(endpoint_slice):
+        return []
     name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
     service = meta.join_key(meta.namespace(endpoint_slice), name) if name else ""
     named = endpoint_slice.get("addressType") == "FQDN"
@@ -222,17 +237,18 @@ def build(
     chosen: dict[Frontend, Route] = {}
     for service in services:
         for port in service.ports:
-            inside, outside = _routes(service, port, slices, node, nodes)
+            routes = _Routes(service, port, slices, node)
             for frontend in _frontends(service.cluster_ips, port):
-                allocated[frontend] = inside
+                allocated[frontend] = routes.internal(nodes)
             if port.node_port:
-                allocated[Frontend(node.address, port.node_port, port.protocol)] = outside
+                frontend = Frontend(node.address, port.node_port, port.protocol)
+                allocated[frontend] = routes.external(frontend, shared=False)
             for frontend in _frontends(service.load_balancer_ips, port):
-                balanced[frontend] = replace(
-                    outside, chosen_by="status", source_ranges=service.source_ranges
-                )
+                route = routes.external(frontend)
+                ranges = service.source_ranges
+                balanced[frontend] = replace(route, chosen_by="status", source_ranges=ranges)
             for frontend in _frontends(service.external_ips, port):
-                chosen[frontend] = replace(outside, chosen_by="spec")
+                chosen[frontend] = replace(routes.external(frontend), chosen_by="spec")
     return chosen | balanced | allocated
 
 
@@ -253,34 +269,60 @@ def ready_nodes(service: Service, slices: Slices) -> list[str]:
     return list({one.address: node for port in ports for one, node in port.ready.items()}.values())
 
 
-def _routes(
-    service: Service, port: ServicePort, slices: Slices, node: ProxyNode, nodes: NodeNetworks
-) -> tuple[Route, Route]:
-    """That of the cluster IP, and that of traffic from outside."""
-    behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
-    ready = {one: where for found in behind for one, where in found.ready.items()}
-    draining = {one: where for found in behind for one, where in found.draining.items()}
-    route = Route(
-        service=service.key,
-        port=port.name,
-        ready=tuple(sorted(ready)),
-        draining=tuple(sorted(draining)),
-        affinity_seconds=service.affinity_seconds,
-    )
+class _Routes:
+    """Those of one port of a Service, by its traffic policies."""
 
-    def on(name: str) -> Route:
-        return replace(
-            route,
-            ready=tuple(one for one in route.ready if ready[one] == name),
-            draining=tuple(one for one in route.draining if draining[one] == name),
+    def __init__(
+        self, service: Service, port: ServicePort, slices: Slices, node: ProxyNode
+    ) -> None:
+        self._service = service
+        self._node = node
+        behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
+        self._ready = {one: where for found in behind for one, where in found.ready.items()}
+        self._draining = {one: where for found in behind for one, where in found.draining.items()}
+        self._all = Route(
+            service=service.key,
+            port=port.name,
+            ready=tuple(sorted(self._ready)),
+            draining=tuple(sorted(self._draining)),
+            affinity_seconds=service.affinity_seconds,
         )
 
-    inside = route
-    if service.internally_local and node.own_machine:
-        inside = on(node.name)
-    elif service.internally_local:
-        inside = replace(route, by_client=tuple((own, on(n)) for n in nodes for own in nodes[n]))
-    return inside, replace(on(node.name), local=True) if service.local else route
+    def internal(self, nodes: NodeNetworks) -> Route:
+        """That of a cluster IP."""
+        if not self._service.internally_local:
+            return self._all
+        if self._node.own_machine:
+            return self._on(self._node.name)
+        by_client = tuple((own, self._on(name)) for name in nodes for own in nodes[name])
+        return replace(self._all, by_client=by_client)
+
+    def external(self, frontend: Frontend, *, shared: bool = True) -> Route:
+        """That of a way in. As with kube-proxy, its policy is not for pods and the node itself.
+
+        `shared`: whether all nodes have this frontend.
+        """
+        node = self._node
+        if not self._service.local:
+            return self._all
+        local = replace(self._on(node.name), local=True)
+        if shared and not node.own_machine:
+            # The nodes with endpoints accept from one socket, so every client reaches them all.
+            return local
+        # The machine calls an address of its own from that address, or from localhost.
+        itself = map(ip_network, dict.fromkeys((node.address, frontend.address, "127.0.0.1")))
+        by_client = (
+            *((inside, self._all) for inside in (*node.reserved_networks, *itself)),
+            *((outside, local) for outside in ANYWHERE),
+        )
+        return replace(self._all, local=True, by_client=by_client)
+
+    def _on(self, node_name: str) -> Route:
+        return replace(
+            self._all,
+            ready=tuple(one for one in self._all.ready if self._ready[one] == node_name),
+            draining=tuple(one for one in self._all.draining if self._draining[one] == node_name),
+        )
 
 
 def _frontends(addresses: Iterable[str], port: ServicePort) -> Iterator[Frontend]:
@@ -302,7 +344,7 @@ def _with_nodes(endpoints: Iterable[Object], port: int) -> dict[Endpoint, str]:
     return {
         Endpoint(address, port): one.get("nodeName") or ""
         for one in endpoints
-        for address in one["addresses"]
+        for address in one["addresses"][:1]  # The API gives the others no meaning.
     }
 
 
@@ -320,5 +362,5 @@ def _is_ready(endpoint: Object) -> bool:
 
 def _is_draining(endpoint: Object) -> bool:
     conditions = endpoint.get("conditions") or {}
-    leaving = bool(conditions.get("terminating")) and bool(conditions.get("serving"))
+    leaving = bool(conditions.get("terminating")) and conditions.get("serving") is not False
     return leaving and not _is_ready(endpoint)

@@ -104,12 +104,12 @@ def test_each_node_has_its_own_host_ports_and_node_ports(network: Network) -> No
         assert ask("127.0.0.1", port) == "ConnectionRefusedError", "not on all addresses"
 
 
-def test_a_local_load_balancer_keeps_the_caller_and_stays_on_its_node(network: Network) -> None:
+def test_a_local_load_balancer_keeps_the_caller_and_is_for_those_outside(network: Network) -> None:
     spec, status = network.services["b"]["spec"], network.services["b"]["status"]
     address = status["loadBalancer"]["ingress"][0]["ip"]
     wait_for_answer("b", address, PORT)
     assert network.run("a", CLIENT, f"{address}:{PORT}") == [f"b {network.pods['a']}"] * 2
-    assert ask(network.nodes[0], spec["ports"][0]["nodePort"]) == "ConnectionRefusedError"
+    wait_for_answer("b", network.nodes[0], spec["ports"][0]["nodePort"])
     without, with_pod = (f"http://{node}:{spec['healthCheckNodePort']}/" for node in network.nodes)
     assert json.loads(fetch(with_pod))["localEndpoints"] == 1
     with pytest.raises(urllib.error.HTTPError, match="503") as raised:

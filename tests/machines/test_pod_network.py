@@ -117,6 +117,9 @@ def test_the_outside_reaches_services_also_when_a_machine_is_lost(lan: Lan) -> N
         wait_for_answer(outside, *way_in, "a ")
     for way_in in ((own, 80), (two.address, 8080)):
         wait_for_answer(outside, *way_in, f"b {outside.address}")
+    local_port = int(one("podling kubectl get service b -o jsonpath='{.spec.ports[0].nodePort}'"))
+    wait_for_answer(one, one.address, local_port, "b ")
+    assert outside.call(ask, one.address, local_port) == "TimeoutError"
     assert outside.call(ask, one.address, 53) == "ConnectionRefusedError", "no open resolver"
     assert [shared in each.root("ip route show table local") for each in (one, two)] == [
         False,

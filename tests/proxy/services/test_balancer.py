@@ -70,3 +70,9 @@ def test_proxies_that_share_memory_agree_from_the_first_connection_on() -> None:
 def test_a_client_outside_the_source_ranges_gets_no_endpoint() -> None:
     balancer = balancer_of(replace(route(A), source_ranges=(ip_network("10.0.0.0/8"),)))
     assert (balancer.order("10.1.1.1", 0), balancer.order("11.1.1.1", 0)) == ((A,), ())
+
+
+def test_the_source_ranges_also_hold_for_a_client_with_a_route_of_its_own() -> None:
+    ranges, by_client = (ip_network("10.0.0.0/8"),), ((ip_network("0.0.0.0/0"), route(A)),)
+    balancer = balancer_of(replace(route(A, B), source_ranges=ranges, by_client=by_client))
+    assert (balancer.order("10.1.1.1", 0), balancer.order("11.1.1.1", 0)) == ((A,), ())

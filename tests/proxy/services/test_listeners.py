@@ -2,8 +2,11 @@
 
 import asyncio
 import contextlib
+import errno
 import socket
 from collections.abc import AsyncIterator
+from dataclasses import replace
+from ipaddress import ip_network
 
 import pytest
 
@@ -199,6 +202,30 @@ async def test_new_endpoints_take_over_without_a_new_listener(
     await listeners.apply(table(frontend, backends[0].endpoint))
     await listeners.apply(table(frontend, backends[1].endpoint))
     assert await name_of_answering(frontend) == "b"
+
+
+async def test_where_only_some_clients_have_endpoints_the_others_cannot_connect(
+    listeners: Listeners, backends: list[Backend], frontend: Frontend
+) -> None:
+    """Otherwise the node would pass the TCP check of a load balancer."""
+    for_all = Route("default/web", "", (backends[0].endpoint,), ())
+    inside = (ip_network("10.0.0.0/8"), ip_network("127.0.0.0/16"))
+    by_client = (
+        *((each, for_all) for each in inside),
+        (ip_network("0.0.0.0/0"), replace(for_all, ready=())),
+    )
+    await listeners.apply({frontend: replace(for_all, by_client=by_client)})
+    with socket.socket() as outsider:
+        outsider.bind((ADDRESS, 0))
+        outsider.setblocking(False)
+        outsider.connect_ex(frontend[:2])
+        assert await name_of_answering(frontend) == "a"
+        assert outsider.connect_ex(frontend[:2]) == errno.EALREADY
+    await listeners.apply({frontend: for_all})
+    async with asyncio.timeout(TIMEOUT):
+        reader, writer = await asyncio.open_connection(*frontend[:2], local_addr=(ADDRESS, 0))
+        assert await reader.readline() == b"a\n"
+        await close(writer)
 
 
 class Unprivileged(OwnSockets):

@@ -16,11 +16,11 @@ WEB = Frontend("127.23.0.9", 80)
 NODE = ProxyNode("a", "10.0.0.1", True, (6443,), (ip_network("127.23.0.0/16"),))
 
 
-def build(services: Iterable[Object], slices: Iterable[Object]) -> Table:
+def build(services: Iterable[Object], slices: Iterable[Object], node: ProxyNode = NODE) -> Table:
     return routing_table.build(
         map(routing_table.read_service, services),
         routing_table.by_service(map(routing_table.read_slice, slices)),
-        NODE,
+        node,
         {},
     )
 
@@ -46,6 +46,24 @@ def test_an_endpoint_that_drains_is_kept_for_when_nobody_is_ready() -> None:
     leaving = endpoint("127.23.65.2", ready=False, serving=True, terminating=True)
     route = build([service()], [endpoint_slice([leaving])])[WEB]
     assert (route.ready, route.draining) == ((), (Endpoint("127.23.65.2", 8080),))
+
+
+def test_an_endpoint_that_terminates_is_serving_unless_it_says_otherwise() -> None:
+    silent = endpoint("127.23.65.2", ready=False, terminating=True)
+    done = endpoint("127.23.65.3", ready=False, serving=False, terminating=True)
+    route = build([service()], [endpoint_slice([silent, done])])[WEB]
+    assert route.draining == (Endpoint("127.23.65.2", 8080),)
+
+
+def test_only_the_first_address_of_an_endpoint_is_used() -> None:
+    slices = [endpoint_slice([{"addresses": ["127.23.65.3", "127.23.65.2"]}, {"addresses": []}])]
+    assert build([service()], slices)[WEB].ready == (Endpoint("127.23.65.3", 8080),)
+
+
+def test_a_slice_that_is_labelled_headless_is_not_proxied() -> None:
+    found = endpoint_slice([endpoint("127.23.65.2")])
+    found["metadata"]["labels"]["service.kubernetes.io/headless"] = ""
+    assert build([service()], [found])[WEB].ready == ()
 
 
 def test_a_service_without_endpoints_has_an_empty_route() -> None:
@@ -91,12 +109,32 @@ def balanced(policy: str) -> tuple[Object, Object]:
 @pytest.mark.parametrize(("policy", "outside"), [("Cluster", (2, False)), ("Local", (1, True))])
 def test_ways_in_follow_the_external_traffic_policy(policy: str, outside: object) -> None:
     made, found = balanced(policy)
-    assert {str(at): (len(to.ready), to.local) for at, to in build([made], [found]).items()} == {
+    routes = {str(at): to.for_client("192.0.2.1") for at, to in build([made], [found]).items()}
+    assert {at: (len(to.ready), to.local) for at, to in routes.items()} == {
         "127.23.0.9:53/UDP": (2, False),
         "10.0.0.1:30053/UDP": outside,
         "10.0.0.2:53/UDP": outside,
         "10.0.0.3:53/UDP": outside,
     }
+
+
+@pytest.mark.parametrize("way_in", [("10.0.0.1", 30053), ("10.0.0.2", 53), ("10.0.0.3", 53)])
+@pytest.mark.parametrize(("node", "local"), [("a", 1), ("c", 0)])
+def test_the_external_traffic_policy_is_not_for_pods_and_the_node_itself(
+    way_in: tuple[str, int], node: str, local: int
+) -> None:
+    made, found = balanced("Local")
+    route = build([made], [found], NODE._replace(name=node))[Frontend(*way_in, "UDP")]
+    for inside in ("127.23.64.9", NODE.address, way_in[0], "127.0.0.1"):
+        assert len(route.for_client(inside).ready) == 2
+    for outside in ("10.0.0.9", "2001:db8::1"):
+        assert len(route.for_client(outside).ready) == local
+
+
+def test_a_node_without_endpoints_leaves_a_shared_socket_to_the_others() -> None:
+    made, found = balanced("Local")
+    table = build([made], [found], NODE._replace(name="c", own_machine=False))
+    assert {at.address for at, to in table.items() if to.endpoints} == {WEB.address, NODE.address}
 
 
 def test_an_external_ip_cannot_take_over_a_cluster_ip() -> None:
