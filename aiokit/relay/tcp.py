@@ -20,7 +20,8 @@ from podling.aiokit.tasks import TaskSet
 
 DIAL_SECONDS = 2.0
 """How long one endpoint may take to accept before the next is tried."""
-
+LAST_DIAL_SECONDS = 32.0
+"""The same where there is no next. A server whose backlog is full answers a later SYN."""
 
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 """socket(7), SO_LINGER: on, zero seconds. A cut answer must not look like a whole one."""
@@ -35,11 +36,16 @@ def reset(transport: asyncio.Transport) -> None:
     transport.abort()
 
 
-async def dial(protocol: asyncio.Protocol, endpoint: Address, source: socket.socket | None) -> None:
+async def dial(
+    protocol: asyncio.Protocol,
+    endpoint: Address,
+    source: socket.socket | None,
+    seconds: float = LAST_DIAL_SECONDS,
+) -> None:
     """Connect `protocol` to `endpoint`, from `source` if given. Raises OSError, also on timeout."""
     loop = asyncio.get_running_loop()
     host, port = endpoint[0], actual_port(*endpoint)
-    async with asyncio.timeout(DIAL_SECONDS):
+    async with asyncio.timeout(seconds):
         if source is None:
             await loop.create_connection(lambda: protocol, host, port)
             return
@@ -147,18 +153,20 @@ class ClientSide(_Side):
 
     async def _connect(self, client: str, called: str) -> None:
         loop = asyncio.get_running_loop()
-        for endpoint in self._destinations.order(client, loop.time()):
-            if await self._try(client, called, endpoint):
+        endpoints = self._destinations.order(client, loop.time())
+        for endpoint in endpoints:
+            seconds = LAST_DIAL_SECONDS if endpoint == endpoints[-1] else DIAL_SECONDS
+            if await self._try(client, called, endpoint, seconds):
                 self._destinations.connected(client, endpoint, loop.time())
                 return
         self.abort()
 
-    async def _try(self, client: str, called: str, endpoint: Address) -> bool:
+    async def _try(self, client: str, called: str, endpoint: Address, seconds: float) -> bool:
         upstream = _Side()
         upstream.peer = self
         try:
             source = self._outbound.source(socket.SOCK_STREAM, client, called, endpoint[0])
-            await dial(upstream, self._outbound.address(endpoint, "TCP"), source)
+            await dial(upstream, self._outbound.address(endpoint, "TCP"), source, seconds)
         except OSError:
             upstream.peer = None
             return False
