@@ -1,7 +1,8 @@
 """The sockets of cluster DNS, and its wiring to the API.
 
 Answers of the cluster's zone are kept as bytes, by everything of the query but its id, until the
-zone changes: pods ask the same few questions over and over.
+zone changes: pods ask the same few questions over and over. The addresses of a name take
+turns to come first, as most clients connect to that one.
 """
 
 import asyncio
@@ -10,7 +11,6 @@ from dataclasses import dataclass
 from typing import cast
 
 import dns.exception
-import dns.rcode
 
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
@@ -87,19 +87,20 @@ class DnsServer:
         key = (data[2:], stream)
         known = self._cache.get(key)
         if known is not None:
+            self._cache[key] = wire.rotated(known)
             return data[:2] + known
         query = wire.decode(data)
         if isinstance(query, bytes):
             return query
         try:
-            encoded = self._encode(data, query, stream=stream)
+            encoded = self._encode(query, stream=stream)
         except dns.exception.DNSException:  # such as an externalName with too long a label
-            return wire.refusal(data, dns.rcode.SERVFAIL)
+            return wire.failure(query)
         if encoded is not None and self._zone is not None:
             if self._cache_bytes >= CACHE_BYTES:
                 self._cache, self._cache_bytes = {}, 0
             self._cache_bytes += len(data) + len(encoded)
-            self._cache[key] = encoded[2:]
+            self._cache[key] = wire.rotated(encoded[2:])
         return encoded
 
     def forward(self, data: bytes, transport: asyncio.DatagramTransport, client: object) -> None:
@@ -112,12 +113,12 @@ class DnsServer:
 
         self._tasks.spawn(ask(), name="forward")
 
-    def _encode(self, data: bytes, query: Query, *, stream: bool) -> bytes | None:
+    def _encode(self, query: Query, *, stream: bool) -> bytes | None:
         found = self._answer(query)
         if found is None or found.alias:
             return None
         if self._zone is None:
-            return wire.refusal(data, dns.rcode.SERVFAIL)
+            return wire.failure(query)
         return self._whole(query, found, stream=stream)
 
     def _answer(self, query: Query) -> Answer | None:
@@ -143,10 +144,12 @@ class DnsServer:
 
     async def _ask_upstream(self, data: bytes, *, stream: bool) -> bytes:
         """All of the answer, or the rest of it where an alias leads out of the zone."""
+        query = wire.decode(data)
+        if isinstance(query, bytes):
+            return query
         try:
-            query = wire.decode(data)
-            found = None if isinstance(query, bytes) else self._answer(query)
-            if isinstance(query, bytes) or found is None:
+            found = self._answer(query)
+            if found is None:
                 return await self._upstream.ask(data, whole=stream)
             if found.alias:
                 response = await self._upstream.ask(wire.question(query, found.alias), whole=True)
@@ -154,7 +157,7 @@ class DnsServer:
             return self._whole(query, found, stream=stream)
         except (UpstreamError, dns.exception.DNSException) as error:
             log.debug("%s", error)
-            return wire.refusal(data, dns.rcode.SERVFAIL)
+            return wire.failure(query)
 
     async def _serve_stream(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter

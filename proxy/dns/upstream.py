@@ -39,7 +39,7 @@ def _is_address(text: str) -> bool:
 
 
 class Upstream:
-    """Forwards queries over UDP, one server after the other."""
+    """Forwards queries over UDP, one server after the other; one that has failed comes last."""
 
     def __init__(self, servers: Sequence[str], port: int = PORT) -> None:
         self._servers = servers
@@ -59,7 +59,7 @@ class Upstream:
                             return await self._ask_over_tcp(server, query)
                         return answer
                 except (OSError, EOFError):
-                    continue
+                    self._servers = sorted(self._servers, key=server.__eq__)
         raise UpstreamError(f"none of {', '.join(self._servers) or 'no servers'} answers")
 
     async def _ask_over_tcp(self, server: str, query: bytes) -> bytes:

@@ -1,5 +1,7 @@
 """DNS messages as bytes (RFC 1035), by way of dnspython. Pure."""
 
+import re
+import struct
 from dataclasses import dataclass
 
 import dns.exception
@@ -24,6 +26,11 @@ QUERY_MAX = 1232
 """Bytes. A longer query has no use but to cost time to parse, and memory as a key of the cache."""
 EDNS_MAX = 4096
 """Bytes of a UDP answer, whatever the client offers: its address may be forged."""
+_ADDRESS_BYTES = 16
+_ADDRESSES = re.compile(
+    rb"(?:[\xc0-\xff].%s.{4}){2,}" % re.escape(struct.pack("!HHIH", 1, 1, TTL, 4)), re.DOTALL
+)
+"""A records in a row, as `encode` writes them: a pointer to the name, four fields, the address."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,8 +72,15 @@ def refusal(query: bytes, code: dns.rcode.Rcode) -> bytes:
     return query[:2] + flags.to_bytes(2) + bytes(8)
 
 
+def failure(query: Query) -> bytes:
+    """SERVFAIL, with the question: resolvers ignore an answer without it, and wait."""
+    response = dns.message.make_response(query.message, recursion_available=True)
+    response.set_rcode(dns.rcode.SERVFAIL)
+    return response.to_wire()
+
+
 def encode(query: Query, answer: Answer, domain: str, size_max: int) -> bytes:
-    """The answer as bytes; truncated, and marked so, where it does not fit into `size_max`."""
+    """The answer as bytes; as many records as fit into `size_max`, marked if that is not all."""
     response = dns.message.make_response(query.message, recursion_available=True)
     response.flags |= dns.flags.AA
     if not answer.exists:
@@ -79,12 +93,17 @@ def encode(query: Query, answer: Answer, domain: str, size_max: int) -> bytes:
         # How long the absence may be remembered (RFC 2308, section 3).
         soa = f"ns.dns.{domain}. hostmaster.{domain}. 1 7200 1800 86400 {TTL}"
         _add(response.authority, Record(f"{domain}.", "SOA", soa))
-    try:
-        return response.to_wire(max_size=size_max)
-    except dns.exception.TooBig:
-        short = dns.message.make_response(query.message, recursion_available=True)
-        short.flags |= dns.flags.AA | dns.flags.TC
-        return short.to_wire()
+    return response.to_wire(max_size=size_max, prefer_truncation=True)
+
+
+def rotated(encoded: bytes) -> bytes:
+    """An answer of `encode` with its first address moved behind the others."""
+    found = _ADDRESSES.search(encoded)
+    if found is None:
+        return encoded
+    first, end = found.span()
+    second = first + _ADDRESS_BYTES
+    return encoded[:first] + encoded[second:end] + encoded[first:second] + encoded[end:]
 
 
 def question(query: Query, name: str) -> bytes:

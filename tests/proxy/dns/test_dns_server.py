@@ -12,6 +12,7 @@ import dns.message
 import dns.rcode
 import pytest
 
+from podling.aiokit.addresses import listen
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
@@ -25,6 +26,7 @@ TIMEOUT = 15
 
 ADDRESS = "127.1.0.1"
 """No outgoing connection of this machine takes its ports, as it might those of 127.0.0.1."""
+OTHER_ADDRESS = "127.1.0.11"
 
 
 def free_port() -> int:
@@ -118,7 +120,38 @@ async def test_a_new_service_is_known_when_its_informer_knows_it(
 async def test_without_upstream_servers_other_names_fail_rather_than_hang(
     server: tuple[str, int],
 ) -> None:
-    assert (await ask(server, "example.org")).rcode() == dns.rcode.SERVFAIL
+    response = await ask(server, "example.org")
+    assert response.rcode() == dns.rcode.SERVFAIL
+    assert response.question, "Go's resolver ignores an answer without it"
+
+
+async def test_an_upstream_server_that_fails_is_asked_last_from_then_on(
+    server: tuple[str, int],
+) -> None:
+    query = dns.message.make_query("web.default.svc.cluster.local", "A").to_wire()
+    upstream = Upstream([OTHER_ADDRESS, server[0]], server[1])
+    await upstream.ask(query, whole=False)
+    with listen(OTHER_ADDRESS, server[1], "UDP") as silent:
+        await upstream.ask(query, whole=False)
+        with pytest.raises(BlockingIOError):
+            silent.recv(1)
+
+
+@pytest.mark.parametrize("edns", [False, True])
+async def test_each_address_of_a_name_comes_first_in_turn(
+    server: tuple[str, int], api: MemoryApiServer, edns: bool
+) -> None:
+    """Most clients of a headless Service connect to the first."""
+    ips = [f"127.23.0.{n}" for n in (10, 20, 30)]
+    await api.store(kinds.SERVICE, service("many", ips[0], clusterIPs=ips))
+    query = dns.message.make_query("Many.default.svc.cluster.local", "A", use_edns=edns)
+    orders: list[list[str]] = []
+    async with asyncio.timeout(TIMEOUT):
+        while len(orders) < len(ips):
+            response = await dns.asyncquery.udp(query, server[0], port=server[1])
+            orders += [list(map(str, found)) for found in response.answer]
+    assert sorted(order[0] for order in orders) == ips
+    assert all(sorted(order) == ips for order in orders)
 
 
 async def test_other_names_are_asked_upstream(
@@ -165,6 +198,7 @@ async def test_an_answer_too_large_for_udp_is_cut_and_says_so(
         await ask(server, "dns-version.cluster.local", "TXT")
     response = await ask(server, "big.default.svc.cluster.local")
     assert response.flags & dns.flags.TC
+    assert len(response.answer[0]) > 20, "for resolvers that do not ask again over TCP"
     query = dns.message.make_query("big.default.svc.cluster.local", "A")
     whole, by_tcp = await dns.asyncquery.udp_with_fallback(
         query, server[0], port=server[1], timeout=TIMEOUT
