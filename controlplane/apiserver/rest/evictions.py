@@ -3,6 +3,7 @@
 Source: the Kubernetes document "API-initiated Eviction", pkg/registry/core/pod/storage.
 """
 
+import contextlib
 from dataclasses import replace
 from typing import Final
 
@@ -16,10 +17,11 @@ from podling.kube import kinds
 from podling.kube.objects import conditions, disruption, errors, label_selectors, meta, timestamps
 from podling.kube.objects.meta import Object
 
-UNPROTECTED: Final = ("Pending", "Succeeded", "Failed")
-"""Phases in which a pod is not running, so that no budget protects it."""
+ENDED: Final = ("Succeeded", "Failed")
 MAX_DISRUPTED = 2000
 """Evictions that the disruption controller has not confirmed yet."""
+ATTEMPTS = 20
+"""At a pod that changes between the look at it and its deletion."""
 
 
 class Evictions:
@@ -33,13 +35,33 @@ class Evictions:
     async def evict(self, request: ObjectRequest, options: DeleteOptions, call: Call) -> None:
         """Delete the pod, if its budget allows that now; raises TooManyRequests if not."""
         resource, namespace, name = request.stored, request.namespace, request.name
-        pod = resource.load(await self._registry.get(resource, namespace, name))
-        deletion.check_preconditions(kinds.POD, pod, options)  # before the budget is spent
+        for _ in range(ATTEMPTS):
+            pod = resource.load(await self._registry.get(resource, namespace, name))
+            deletion.check_preconditions(kinds.POD, pod, options)  # before the budget is spent
+            if await self._permit(pod, call):
+                return await self._delete(request, options, call)
+            with contextlib.suppress(errors.Conflict):
+                as_seen = replace(options, resource_version=meta.resource_version(pod))
+                return await self._delete(request, as_seen, call)
+        raise _refusal(f"The pod {name} keeps changing.", retry_after=10)
+
+    async def _permit(self, pod: Object, call: Call) -> bool:
+        """Spend what the eviction costs. False: the pod may go only as long as it is not ready."""
         phase = (pod.get("status") or {}).get("phase")
-        if phase not in UNPROTECTED and not meta.is_deleting(pod):
-            budget = await self._budget(pod)
-            if budget is not None and not _is_harmless(pod, budget):
-                await self._spend(budget, pod, call)
+        if phase in ENDED or meta.is_deleting(pod):
+            return True
+        if phase == "Pending":
+            return False
+        budget = await self._budget(pod)
+        if budget is None:
+            return True
+        if _is_harmless(pod, budget):
+            return False
+        await self._spend(budget, pod, call)
+        return True
+
+    async def _delete(self, request: ObjectRequest, options: DeleteOptions, call: Call) -> None:
+        resource, namespace, name = request.stored, request.namespace, request.name
         if not options.dry_run:
             updated = await self._registry.update(
                 resource, namespace, name, _disrupted(options, call.now), call, subresource="status"
