@@ -39,6 +39,7 @@ from podling.controlplane.apiserver.registry.admission_plugins import (
     DefaultTolerationSeconds,
     NamespaceLifecycle,
     PodResizeValidator,
+    PodTopologyLabels,
 )
 from podling.controlplane.apiserver.registry.class_plugins import Priority, RuntimeClass
 from podling.controlplane.apiserver.registry.existing import Existing
@@ -319,6 +320,7 @@ class ApiCore:
                 self._existing(STORAGE_CLASS)
             ),
             "StorageObjectInUseProtection": StorageObjectInUseProtection(),
+            "PodTopologyLabels": PodTopologyLabels(self._existing(NODE)),
             "PodResizeValidator": PodResizeValidator(self._existing(NODE)),
             "RuntimeClass": RuntimeClass(self._existing(RUNTIME_CLASS)),
             "DefaultStorageClass": DefaultClass(

@@ -21,6 +21,7 @@ from podling.kube.objects import (
 from podling.kube.objects.label_selectors import LabelSelector, SelectorError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import (
+    TOPOLOGY_LABELS,
     NodeSelection,
     NodeTerm,
     Toleration,
@@ -350,5 +351,5 @@ def _group(pod: Object) -> object:
     owner = meta.controller_of(pod)
     if owner is not None:
         return owner.get("uid")
-    labels = meta.labels(pod)
-    return f"{meta.namespace(pod)}/{sorted(labels.items())}" if labels else None
+    labels = sorted(each for each in meta.labels(pod).items() if each[0] not in TOPOLOGY_LABELS)
+    return f"{meta.namespace(pod)}/{labels}" if labels else None

@@ -12,6 +12,7 @@ from typing import TypeVar
 from podling.controlplane.scheduler.domain_counts import DomainCounts, PodQuery
 from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
 from podling.controlplane.scheduler.pod_info import PodAffinity, PodInfo
+from podling.kube.objects.node_selection import topology_labels
 
 Key = TypeVar("Key", bound=Hashable)
 Nominations = Mapping[str, Mapping[str, PodInfo]]
@@ -179,7 +180,9 @@ class Cluster:
 
     def assume(self, pod: PodInfo, node_name: str) -> PodInfo:
         """`pod` was given to the node, and the API server is about to get its binding."""
-        placed = replace(pod, node_name=node_name, waits=False)
+        node = self._nodes.get(node_name)
+        added = topology_labels(node.facts.labels) if node is not None else {}
+        placed = replace(pod, node_name=node_name, waits=False, labels={**pod.labels, **added})
         self.set_pod(placed)
         self._assumed.add(pod.key)
         return placed

@@ -14,6 +14,7 @@ from podling.kube.objects.meta import Object
 
 NO_SCHEDULE: Final = "NoSchedule"
 NO_EXECUTE: Final = "NoExecute"
+TOPOLOGY_LABELS: Final = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
 class Toleration(NamedTuple):
@@ -34,6 +35,11 @@ class Toleration(NamedTuple):
         if self.key and self.key != taint.get("key"):
             return False
         return self.exists or self.value == (taint.get("value") or "")
+
+
+def topology_labels(node_labels: Mapping[str, str]) -> dict[str, str]:
+    """Those that a pod gets from its node."""
+    return {key: node_labels[key] for key in TOPOLOGY_LABELS if key in node_labels}
 
 
 def tolerations(spec: Mapping[str, Any]) -> tuple[Toleration, ...]:

@@ -1,7 +1,7 @@
 """The admission rules every cluster has.
 
-Source: the Kubernetes document "Admission control in Kubernetes", sections NamespaceLifecycle and
-DefaultTolerationSeconds.
+Source: the Kubernetes document "Admission control in Kubernetes", sections NamespaceLifecycle,
+DefaultTolerationSeconds and PodTopologyLabels.
 """
 
 from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
@@ -9,14 +9,15 @@ from podling.controlplane.apiserver.registry.existing import Existing
 from podling.kube.kinds import NAMESPACE, POD
 from podling.kube.objects import errors, meta, pod_resources, resource_lists
 from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import topology_labels
 from podling.kube.objects.quantity import Quantity
 
 PLUGINS = frozenset(
     {
         "DefaultIngressClass", "DefaultStorageClass", "DefaultTolerationSeconds", "LimitRanger",
         "NamespaceLifecycle", "NodeRestriction", "PersistentVolumeClaimResize",
-        "PodResizeValidator", "Priority", "ResourceQuota", "RuntimeClass", "ServiceAccount",
-        "StorageObjectInUseProtection",
+        "PodResizeValidator", "PodTopologyLabels", "Priority", "ResourceQuota", "RuntimeClass",
+        "ServiceAccount", "StorageObjectInUseProtection",
     }
 )  # fmt: skip
 """The names by which they can be left out."""
@@ -112,6 +113,27 @@ def _tolerates(toleration: Object, taint: str) -> bool:
         None,
         "",
     )
+
+
+class PodTopologyLabels:
+    """A pod gets the zone and region of its node as labels, which the downward API can show it."""
+
+    applies_to = (POD,)
+
+    def __init__(self, nodes: Existing) -> None:
+        self._nodes = nodes
+
+    async def mutate(self, admission: Admission) -> None:
+        pod = admission.obj
+        if pod is None or not (admission.operation == CREATE or admission.subresource == "binding"):
+            return
+        node_name = (pod.get("spec") or {}).get("nodeName")
+        node = await self._nodes.find(node_name) if node_name else None
+        if node is not None and (added := topology_labels(meta.labels(node))):
+            pod["metadata"]["labels"] = {**meta.labels(pod), **added}
+
+    async def validate(self, admission: Admission) -> None:
+        pass
 
 
 class PodResizeValidator:

@@ -15,9 +15,9 @@ from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube import kinds
 from podling.kube.objects import meta
+from podling.kube.objects.node_selection import TOPOLOGY_LABELS
 
 NO_ZONE: Final = "node(s) had no available volume zone"
-LABELS: Final = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 Zones = list[tuple[str, list[str]]]
 """Labels, each with the values that one volume allows."""
@@ -36,14 +36,16 @@ class VolumeZone(Plugin[Zones]):
             claim = self._get(kinds.PERSISTENT_VOLUME_CLAIM, key) or {"spec": {}}
             volume = self._get(kinds.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
             labels = meta.labels(volume or {})
-            zones += [(label, labels[label].split("__")) for label in LABELS if label in labels]
+            zones += [
+                (label, labels[label].split("__")) for label in TOPOLOGY_LABELS if label in labels
+            ]
         return zones or None
 
     def filter(self, state: Zones, node: NodeInfo) -> Sequence[str]:
         """A node without these labels is taken to be of a cluster with one zone."""
         labels = node.facts.labels
         elsewhere = any(labels.get(label) not in values for label, values in state)
-        return (NO_ZONE,) if elsewhere and labels.keys() & LABELS else ACCEPTED
+        return (NO_ZONE,) if elsewhere and labels.keys() & TOPOLOGY_LABELS else ACCEPTED
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
         return isinstance(change, ClaimChange) or super().woken_by(pod, change)

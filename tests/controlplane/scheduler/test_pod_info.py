@@ -73,6 +73,12 @@ def test_pods_of_one_owner_or_of_the_same_labels_are_a_group() -> None:
     assert a_pod("a").group is None
 
 
+@pytest.mark.parametrize("labels", [{}, {"app": "x"}])
+def test_a_pod_stays_in_its_group_when_it_gets_the_zone_of_its_node(labels: dict[str, str]) -> None:
+    bound = a_pod(labels={**labels, "topology.kubernetes.io/zone": "a"})
+    assert bound.group == a_pod(labels=labels).group
+
+
 def test_nothing_has_changed_if_only_the_status_has() -> None:
     assert a_pod(phase="Pending") == a_pod(phase="Running")
     assert a_pod() != a_pod(labels={"a": "b"})

@@ -144,3 +144,10 @@ def test_a_node_is_promised_to_the_most_important() -> None:
     assert (books.nominated_node(lesser.key), books.nominated_node(greater.key)) == ("", "n1")
     books.withdraw(greater.key)
     assert books.snapshot().nominated == {}
+
+
+def test_a_binding_that_adds_the_zone_of_the_node_is_no_news() -> None:
+    made, zone = Cluster(), {"topology.kubernetes.io/zone": "a"}
+    made.set_node(node_facts(node("n1", labels=zone)))
+    assumed = made.assume(a_pod(labels={"app": "x"}), "n1")
+    assert assumed == a_pod(labels={"app": "x", **zone}, node_name="n1")
