@@ -32,13 +32,21 @@ class Budget:
     selector: LabelSelector
     allowed: int
     """Pods that may go now."""
+    disrupted: frozenset[str] = frozenset()
+    """Keys of the pods that are about to be deleted, and that `allowed` has paid for."""
+    version: str = ""
+    """Its resourceVersion."""
 
     def covers(self, pod: PodInfo) -> bool:
-        return self.namespace == pod.namespace and self.selector.matches(pod.labels)
+        """Whether it would cost the budget something if the pod went."""
+        if self.namespace != pod.namespace or pod.deleting or pod.key in self.disrupted:
+            return False
+        return self.selector.matches(pod.labels)
 
     def after(self, victims: Iterable[PodInfo]) -> "Budget":
         """What is left when these are gone."""
-        return replace(self, allowed=self.allowed - sum(map(self.covers, victims)))
+        keys = {victim.key for victim in victims if self.covers(victim)}
+        return replace(self, allowed=self.allowed - len(keys), disrupted=self.disrupted | keys)
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +95,10 @@ def _may_help(cycle: Cycle, node: NodeInfo) -> bool:
     if cycle.rejection is not None:
         return False
     rejection = cycle.filter(node)
-    return rejection is None or rejection.plugin.helped_by_preemption
+    if rejection is None:
+        return True
+    plugin, reasons = rejection
+    return plugin.helped_by_preemption and plugin.unresolvable.isdisjoint(reasons)
 
 
 def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preemption | Sequence[str]:

@@ -3,6 +3,7 @@
 import contextlib
 import logging
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from podling.aiokit.clock import WallClock
 from podling.controlplane.scheduler import preemption
@@ -20,6 +21,12 @@ from podling.kube.objects.errors import ApiError, NotFound
 from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
+
+
+class _Victim(NamedTuple):
+    pod: PodInfo
+    budget_versions: frozenset[str]
+    """Of the time when it was chosen."""
 
 
 class Preemptor:
@@ -40,7 +47,7 @@ class Preemptor:
         self._clock = clock
         self._under_way: set[str] = set()
         """Keys of the pods for which victims are being deleted."""
-        self._victims: dict[str, PodInfo] = {}
+        self._victims: dict[str, _Victim] = {}
         """Those that may not have ended yet; budgets may not know of them."""
         self._futile: tuple[object, str] = (None, "")
         """For which pods and generation of the cluster nothing could be done last, and why."""
@@ -52,9 +59,7 @@ class Preemptor:
         situation = (pod.signature, cluster.generation)
         if pod.signature is not None and situation == self._futile[0]:
             return self._futile[1]
-        self._victims = {key: each for key, each in self._victims.items() if self._is_there(each)}
-        budgets = [budget.after(self._victims.values()) for budget in self._budgets.read(_budget)]
-        found = preemption.preempt(pod, cluster.snapshot(), profile, budgets)
+        found = preemption.preempt(pod, cluster.snapshot(), profile, self._budgets_left())
         if isinstance(found, str):
             self._futile = (situation, found)
         return found
@@ -62,9 +67,23 @@ class Preemptor:
     async def wait_synced(self) -> None:
         await self._budgets.wait_synced()
 
-    def _is_there(self, victim: PodInfo) -> bool:
-        found = self._pods.get(victim.key)
-        return found is not None and meta.uid(found) == victim.uid
+    def _budgets_left(self) -> list[Budget]:
+        """A budget is taken to know of a victim once that terminates and the budget has changed."""
+        running = set()
+        for key, victim in list(self._victims.items()):
+            found = self._pods.get(key)
+            if found is None or meta.uid(found) != victim.pod.uid:
+                del self._victims[key]
+            elif not meta.is_deleting(found):
+                running.add(key)
+        return [
+            budget.after(
+                pod
+                for pod, versions in self._victims.values()
+                if pod.key in running or budget.version in versions
+            )
+            for budget in self._budgets.read(_budget)
+        ]
 
     async def carry_out(
         self, pod: PodInfo, found: Preemption, displaced: Sequence[PodInfo]
@@ -75,7 +94,12 @@ class Preemptor:
         """
         log.info("%s preempts %d pods on %s", pod.key, len(found.victims), found.node_name)
         self._under_way.add(pod.key)
-        self._victims.update((victim.key, victim) for victim in found.victims)
+        versions = frozenset(self._budgets.read(meta.resource_version))
+        self._victims.update(
+            (victim.key, _Victim(victim, versions))
+            for victim in found.victims
+            if not victim.deleting
+        )
         try:
             await self._patch(pod, {"nominatedNodeName": found.node_name})
             for other in displaced:
@@ -126,9 +150,12 @@ class Preemptor:
 
 
 def _budget(obj: Object) -> Budget:
+    namespace, status = meta.namespace(obj), obj.get("status") or {}
     selector = obj["spec"].get("selector")
     return Budget(
-        meta.namespace(obj),
+        namespace,
         label_selectors.NOTHING if selector is None else label_selectors.readable(selector),
-        (obj.get("status") or {}).get("disruptionsAllowed") or 0,
+        status.get("disruptionsAllowed") or 0,
+        frozenset(meta.join_key(namespace, name) for name in status.get("disruptedPods") or ()),
+        meta.resource_version(obj),
     )

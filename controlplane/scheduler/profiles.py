@@ -95,7 +95,7 @@ class Profile:
         """Whether a pod that these plug-ins rejected may find a node after this change.
 
         That one node has changed helps only if none of them rejects it now, or preemption could
-        change that; the change of a pod or of a claim helps if one of them says so.
+        change that; any other change helps if one of them says so.
         """
         plugins = [each.plugin for each in self.plugins if each.plugin.name in rejected_by]
         if not isinstance(change, NodeChange):

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from podling.controlplane.scheduler.plugins.plugin import Change, PodChange
+from podling.controlplane.scheduler.plugins.plugin import Change, PodChange, TopologyChange
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.profiles import Profile
 
@@ -37,7 +37,7 @@ class QueueingHints:
 
     def woken_by(self, change: Change) -> list[str]:
         """Keys of the pods that may find a node now."""
-        pods = self._by_other_pods if isinstance(change, PodChange) else self._pods
+        pods = self._by_other_pods if isinstance(change, PodChange | TopologyChange) else self._pods
         return [
             key
             for key, (pod, profile, rejected_by) in pods.items()

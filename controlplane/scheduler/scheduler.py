@@ -33,6 +33,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     NodeChange,
     PodChange,
     PodRejected,
+    TopologyChange,
 )
 from podling.controlplane.scheduler.pod_conditions import PodConditions
 from podling.controlplane.scheduler.pod_info import PodInfo, pod_info
@@ -135,8 +136,13 @@ class Scheduler:
         if node is None:
             self._cluster.remove_node(name)
             self._wake()  # the pods there count no longer
-        elif self._cluster.set_node(node_facts(node)):
+            return
+        facts, known = node_facts(node), self._cluster.node(name)
+        before = None if known is None else (known.facts.labels, known.facts.taints)
+        if self._cluster.set_node(facts):
             self._notify_node_change(name)
+            if before != (facts.labels, facts.taints):
+                self._notify(TopologyChange())
 
     def _pod_changed(self, key: str) -> None:
         pod = self._pods.view(key)

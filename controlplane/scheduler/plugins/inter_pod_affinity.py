@@ -20,6 +20,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     Plugin,
     PodChange,
     PodRejected,
+    TopologyChange,
 )
 from podling.controlplane.scheduler.pod_info import PodAffinity, PodInfo, PodTerm
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -77,6 +78,7 @@ class Neighbours:
 class InterPodAffinity(Plugin[Neighbours]):
     name = "InterPodAffinity"
     across_nodes = True
+    unresolvable = frozenset({AFFINITY})
 
     def __init__(self, hard_weight: int = 1, *, heeds_existing: bool = True) -> None:
         """`hard_weight` is earned where a pod already there requires such a pod near it.
@@ -129,7 +131,7 @@ class InterPodAffinity(Plugin[Neighbours]):
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
         """Any node may help; of the pods, those it wants near or far, or that want it far."""
-        if isinstance(change, NodeChange):
+        if isinstance(change, NodeChange | TopologyChange):
             return True
         if not isinstance(change, PodChange):
             return False

@@ -30,6 +30,11 @@ class NodeChange:
 
 
 @dataclass(frozen=True, slots=True)
+class TopologyChange:
+    """A node came, or has other labels or taints, which matters to pods that go elsewhere."""
+
+
+@dataclass(frozen=True, slots=True)
 class PodChange:
     """A pod came to a node or left it, which matters to pods elsewhere."""
 
@@ -50,7 +55,7 @@ class DeviceChange:
     key: str
 
 
-Change = NodeChange | PodChange | ClaimChange | DeviceChange
+Change = NodeChange | TopologyChange | PodChange | ClaimChange | DeviceChange
 
 
 class Plugin(Generic[State]):
@@ -66,6 +71,8 @@ class Plugin(Generic[State]):
     """Whether `prepare` depends on the pods that nodes have."""
     helped_by_preemption: ClassVar[bool] = True
     """Whether a node that `filter` rejects may be accepted once it has fewer pods."""
+    unresolvable: ClassVar[frozenset[str]] = frozenset()
+    """The reasons that fewer pods do not remove, even so."""
 
     @property
     def can_filter(self) -> bool:

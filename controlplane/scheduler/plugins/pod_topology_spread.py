@@ -19,6 +19,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     NodeChange,
     Plugin,
     PodChange,
+    TopologyChange,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo, SpreadConstraint
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -114,6 +115,7 @@ class Spread:
 class PodTopologySpread(Plugin[Spread]):
     name = "PodTopologySpread"
     across_nodes = True
+    unresolvable = frozenset({MISSING_LABEL})
 
     def __init__(self, defaults: Sequence[SpreadConstraint] = DEFAULTS) -> None:
         """`defaults` are for pods without constraints of their own."""
@@ -168,7 +170,7 @@ class PodTopologySpread(Plugin[Spread]):
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
         """Any node may help; of the pods, those that are counted."""
-        if isinstance(change, NodeChange):
+        if isinstance(change, NodeChange | TopologyChange):
             return True
         if not isinstance(change, PodChange):
             return False

@@ -109,6 +109,24 @@ def test_a_budget_knows_whom_it_has_lost() -> None:
     assert budget.after([*guarded[:1], running("other", 1)]).allowed == 1
 
 
+DB: dict[str, Any] = {"labels": {"app": "db"}}
+NONE_MAY_GO = Budget("default", label_selectors.parse("app=db"), 0)
+
+
+@pytest.mark.parametrize(
+    ("leaving", "budget"),
+    [
+        (terminating("a", requests=CORE, priority=1, **DB), NONE_MAY_GO),
+        (running("a", 1, **DB), replace(NONE_MAY_GO, allowed=1).after([running("a", 1, **DB)])),
+    ],
+)
+def test_a_pod_that_goes_anyway_costs_its_budget_nothing_more(
+    leaving: PodInfo, budget: Budget
+) -> None:
+    found = preempt(full("n1", leaving, running("b", 2)), budgets=(budget,))
+    assert victims(found) == ("n1", ["a"])
+
+
 UNREACHABLE = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
 
 
@@ -148,3 +166,17 @@ def test_nobody_goes_for_a_pod_that_could_not_take_the_room(selector: dict[str, 
     snapshot = Snapshot.of((full("n1", running("a", 1)),), {"n1": {rival.key: rival}})
     pod = running("important", 10, affinity=near(selector))
     assert isinstance(preemption.preempt(pod, snapshot, a_profile(), ()), str)
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"affinity": near({"matchLabels": {"app": "absent"}})},
+        {"topologySpreadConstraints": [{"topologyKey": "absent", "labelSelector": {}}]},
+    ],
+)
+def test_preemption_does_not_help_where_a_neighbour_or_a_label_is_missing(
+    spec: dict[str, Any],
+) -> None:
+    found = preempt(a_node("n1", [running("a", 1)]), **spec)
+    assert found == "0/1 nodes are available: 1 Preemption is not helpful for scheduling."

@@ -276,6 +276,21 @@ async def test_many_preemptors_each_get_room_of_their_own(client: Client) -> Non
         assert sum(each["metadata"]["name"].startswith("low") for each in found.items) == 4
 
 
+async def test_a_node_that_evens_out_a_spread_wakes_a_pod_that_it_cannot_take(
+    client: Client,
+) -> None:
+    app = {"app": "x"}
+    rule = {"topologyKey": "zone", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}
+    spread = [rule | {"labelSelector": {"matchLabels": app}}]
+    nodes = node("n1", labels={"zone": "a"}), node("n2", labels={"zone": "b"}, unschedulable=True)
+    waits = pod(labels=app, topologySpreadConstraints=spread)
+    await make(client, *nodes, pod("there", labels=app, node_name="n1"), waits)
+    async with scheduling_with(client):
+        await reported(client, "FailedScheduling")
+        await client.patch(kinds.NODE, "n2", {"metadata": {"labels": {"zone": "a"}}})
+        await bound(client, p="n1")
+
+
 async def test_a_gated_pod_waits_for_its_gate(client: Client, server: Server) -> None:
     await make(client, node("n1"))
     async with scheduling_with(client):
