@@ -42,7 +42,7 @@ class ProxyNode(NamedTuple):
     reserved_ports: tuple[int, ...] = ()
     """At `address`, for Podling's own servers."""
     reserved_networks: tuple[Network, ...] = ()
-    """Of pods, cluster IPs and DNS."""
+    """Of pods, cluster IPs, DNS and the machine's link to pods; clients there are inside."""
 
 
 class Frontend(NamedTuple):

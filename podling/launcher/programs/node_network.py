@@ -74,8 +74,10 @@ class NodeNetwork:
     def _proxy_node(self) -> ProxyNode:
         cluster, node = self._cluster, self._node
         if cluster.machine is None:
-            networks = IPv4Network(cluster.service_network), IPv4Network(cluster.pod_network)
-            return ProxyNode(node.name, node.address, reserved_networks=networks)
+            networks = [IPv4Network(cluster.service_network), IPv4Network(cluster.pod_network)]
+            if self._router is not None:
+                networks.append(IPv4Network(self._router.host_address))
+            return ProxyNode(node.name, node.address, reserved_networks=tuple(networks))
         machine = Machine(cluster.machine.name, node.address, cluster.machine.uid)
         return ProxyNode(
             node.name,
