@@ -5,8 +5,7 @@ the others wait in the kernel's backlog, where servers that share the listener f
 that was closed by its turn costs nothing more: a client that gets no answer for ten seconds
 disconnects, and an overloaded server would else work for disconnected clients only.
 
-Peers that have not sent a request yet are bounded in number. Of more, the oldest is given up: it
-has had the most time, and the next client is served whatever others hold.
+Until a peer has authenticated, `anonymous_peers` bounds what it may take.
 """
 
 import asyncio
@@ -17,12 +16,11 @@ import ssl
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from podling.aiokit.anonymous_peers import AnonymousPeers
 from podling.aiokit.tasks import OnDeath, TaskSet
 
 log = logging.getLogger(__name__)
 
-NEWCOMERS_MAX = 4096
-"""Connections over which no request has come yet."""
 PAUSE = 0.1
 """Seconds until it is tried again when no connection can be accepted, for want of files mostly."""
 
@@ -45,25 +43,23 @@ class Acceptor:
         listener: socket.socket,
         context: ssl.SSLContext | None,
         serve: Callable[[], asyncio.Protocol],
-        timeouts: PeerTimeouts,
+        anonymous: AnonymousPeers,
+        timeouts: PeerTimeouts | None = None,
         on_death: OnDeath | None = None,
     ) -> None:
         """`serve` makes the protocol that a connection is handed to. Without `context`: no TLS.
 
-        `on_death` is called when it stops accepting.
+        The server tells `anonymous` of requests. `on_death` is called when it stops accepting.
         """
         self.begun = 0
         """Handshakes so far."""
         self._listener = listener
         self._context = context
         self._serve = serve
-        self._timeouts = timeouts
+        self._anonymous = anonymous
+        self._timeouts = timeouts or PeerTimeouts()
         self._accepting = TaskSet("connections", on_death)
         self._connecting = TaskSet("connections")
-        self._newcomers: dict[asyncio.Task[None], None] = {}
-        """Connections without a request, in the order in which they were accepted."""
-        self._heard: dict[asyncio.BaseProtocol, asyncio.Event] = {}
-        """Set when the first request has come."""
 
     def start(self) -> None:
         self._accepting.spawn(self._accept(), name="accept")
@@ -74,11 +70,6 @@ class Acceptor:
         await self._connecting.close()
         self._listener.close()
 
-    def heard(self, protocol: asyncio.BaseProtocol) -> None:
-        """A request has come over the connection."""
-        if protocol in self._heard:
-            self._heard[protocol].set()
-
     async def _accept(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
@@ -86,49 +77,37 @@ class Acceptor:
                 connection, _ = await loop.sock_accept(self._listener)
             except OSError as error:
                 log.warning("no connection can be accepted: %s", error)
-                self._give_up_oldest()
+                self._anonymous.give_up_oldest()
                 await asyncio.sleep(PAUSE)
                 continue
             if self._context is not None and has_left(connection):
                 connection.close()
                 continue
-            if len(self._newcomers) >= NEWCOMERS_MAX:
-                self._give_up_oldest()
-            task = self._connecting.spawn(self._connect(connection), name="connect")
-            self._newcomers[task] = None
-            task.add_done_callback(lambda task: self._newcomers.pop(task, None))
+            self._connecting.spawn(self._connect(connection), name="connect")
             await asyncio.sleep(0)
-
-    def _give_up_oldest(self) -> None:
-        oldest = next(iter(self._newcomers), None)
-        if oldest is not None:
-            del self._newcomers[oldest]
-            oldest.cancel()
 
     async def _connect(self, connection: socket.socket) -> None:
         """From the handshake to the first request; a client that does not send one is cut off."""
         self.begun += 1
         loop = asyncio.get_running_loop()
         limit = self._timeouts.first_request
-        protocol = self._serve()
-        # The first request may be there before this task goes on.
-        heard = self._heard[protocol] = asyncio.Event()
-        transport: asyncio.Transport | None = None
+        task = asyncio.current_task()
+        assert task is not None
+        peer = self._anonymous.add(self._serve(), task.cancel)
         try:
             async with asyncio.timeout(limit):
-                transport, _ = await loop.connect_accepted_socket(
-                    lambda: protocol,
+                await loop.connect_accepted_socket(
+                    lambda: peer,
                     connection,
                     ssl=self._context,
                     ssl_handshake_timeout=limit if self._context is not None else None,
                 )
-                await heard.wait()
+                await peer.heard.wait()
         except (OSError, EOFError) as error:  # OSError is also what TLS and time-outs raise
             log.debug("a connection came to nothing: %r", error)
         finally:
-            del self._heard[protocol]
-            if transport is not None and not heard.is_set():
-                transport.abort()
+            if not peer.heard.is_set():
+                peer.abort()
 
 
 def has_left(connection: socket.socket) -> bool:

@@ -117,7 +117,7 @@ async def accept(request: web.BaseRequest, headers: Mapping[str, str]) -> Connec
         raise ConnectionResetError("the client is gone")
     reader = asyncio.StreamReader(limit=PIECE)
     loop = asyncio.get_running_loop()
-    protocol = _TakenOver(reader, loop, request.protocol)
+    protocol = _TakenOver(reader, loop, transport.get_protocol())
     protocol.connection_made(transport)
     transport.set_protocol(protocol)
     writer = asyncio.StreamWriter(transport, protocol, reader, loop)

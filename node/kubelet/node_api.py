@@ -25,7 +25,7 @@ import orjson
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
 
-from podling.aiokit.https_server import HttpsServer
+from podling.aiokit.web_server import WebServer
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
@@ -82,7 +82,7 @@ class NodeApi:
             "kubelet_desired_pods", "Pods bound to this node.", ("static",), registry=self._registry
         )
         desired.labels("").set_function(lambda: len(pods()))
-        self._server = HttpsServer(self._runner())
+        self._server = WebServer(self._runner())
         self.port = config.port
         """The port it listens on, once started."""
 
@@ -123,7 +123,7 @@ class NodeApi:
         status = await self._check(request)
         if status != 200:
             return web.Response(status=status, text=REFUSALS[status])
-        self._server.authenticated(request)
+        self._server.anonymous.authenticated(request)
         response: web.StreamResponse = await handler(request)
         return response
 

@@ -1,13 +1,16 @@
 """`healthCheckNodePort`: tells an outside load balancer whether this node has endpoints."""
 
-import asyncio
 from collections.abc import Mapping
 from functools import partial
 
 from aiohttp import web
 
+from podling.aiokit.acceptor import Acceptor, listen
+from podling.aiokit.anonymous_peers import AnonymousPeers
 from podling.proxy.services.listeners import OnProblem
 from podling.proxy.services.routing_table import HealthCheck
+
+BACKLOG = 128
 
 
 class HealthChecks:
@@ -17,24 +20,28 @@ class HealthChecks:
         self._address = address
         self._on_problem = on_problem
         self._checks: Mapping[int, HealthCheck] = {}
-        self._servers: dict[int, asyncio.Server] = {}
+        self._servers: dict[int, Acceptor] = {}
+        self._anonymous = AnonymousPeers()
 
     async def apply(self, checks: Mapping[int, HealthCheck]) -> bool:
         """Serve these ports and no others. False if one could not be opened."""
         before, self._checks = self._checks, checks
         for port in self._servers.keys() - checks.keys():
-            self._servers.pop(port).close()
-        loop = asyncio.get_running_loop()
+            await self._servers.pop(port).close()
         for port in checks.keys() - self._servers.keys():
-            handler = web.Server(partial(self._answer, port), access_log=None)
             try:
-                self._servers[port] = await loop.create_server(handler, self._address, port)
+                listener = listen(self._address, port, BACKLOG)
             except OSError as error:
                 if port not in before:
                     self._on_problem(checks[port].service, "ListenFailed", str(error))
+                continue
+            handler = web.Server(partial(self._answer, port), access_log=None)
+            self._servers[port] = Acceptor(listener, None, handler, self._anonymous)
+            self._servers[port].start()
         return len(self._servers) == len(checks)
 
-    async def _answer(self, port: int, _: web.BaseRequest) -> web.Response:
+    async def _answer(self, port: int, request: web.BaseRequest) -> web.Response:
+        self._anonymous.requested(request)
         service, endpoints = self._checks.get(port, ("", 0))
         namespace, _slash, name = service.partition("/")
         response = web.json_response(

@@ -22,9 +22,10 @@ from multidict import CIMultiDict
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
+from podling.aiokit.anonymous_peers import AnonymousPeers
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.controlplane.apiserver.access import impersonation
-from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User, identify
+from podling.controlplane.apiserver.access.authn import ANONYMOUS, ANONYMOUS_USER, User, identify
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
 from podling.controlplane.apiserver.rest import web_socket_body
@@ -139,6 +140,7 @@ class HttpServer:
         self._budget = BodyBudget(config.body_bytes_max)
         self._runner: web.ServerRunner | None = None
         self._acceptors: list[Acceptor] = []
+        self._anonymous = AnonymousPeers()
         self._tunnels = TaskSet("tunnels")
         self._coalescer = WriteCoalescer()
         self.port = 0
@@ -172,7 +174,9 @@ class HttpServer:
             self.port = own.getsockname()[1]
             listeners.append(own)
         for listener in listeners:
-            acceptor = Acceptor(listener, context, protocol, config.timeouts, self._on_death)
+            acceptor = Acceptor(
+                listener, context, protocol, self._anonymous, config.timeouts, self._on_death
+            )
             self._acceptors.append(acceptor)
             acceptor.start()
 
@@ -196,12 +200,13 @@ class HttpServer:
                 transport.abort()
 
     async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
-        for acceptor in self._acceptors:
-            acceptor.heard(request.protocol)
+        self._anonymous.requested(request)
         with BodyShare(self._budget) as share:
             body = RequestBody(request, share, self._config.timeouts.body)
             try:
                 user, refusal = await self._identify(request)
+                if user.name != ANONYMOUS:
+                    self._anonymous.authenticated(request)
                 response = await self._handle(_head(request, user, refusal), body)
             except errors.ApiError as error:
                 response = error_response(error)

@@ -19,6 +19,7 @@ import orjson
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
 
+from podling.aiokit.web_server import WebServer
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate, renewing_context
@@ -53,7 +54,7 @@ class HttpEndpoints:
         self._config = config
         self._store = store
         self._registry = registry
-        self._runner: web.AppRunner | None = None
+        self._server: WebServer | None = None
         self.port = 0
         """The port it listens on, once started."""
 
@@ -66,23 +67,22 @@ class HttpEndpoints:
         config = self._config
         host, _, port = config.address.rpartition(":")
         tls = None if config.tls is None else renewing_context(config.tls)
-        self._runner = web.AppRunner(
+        runner = web.AppRunner(
             self._application(), access_log=None, handler_cancellation=True, shutdown_timeout=1.0
         )
-        await self._runner.setup()
+        self._server = WebServer(runner)
         try:
             # Brackets are how URLs write IPv6, not part of the address.
-            await web.TCPSite(self._runner, host.strip("[]"), int(port), ssl_context=tls).start()
+            self.port = await self._server.start(host.strip("[]"), int(port), tls)
         except OSError as error:
             await self.stop()
             raise OSError(f"store cannot listen for HTTP on {config.address}: {error}") from error
-        self.port = self._runner.addresses[0][1]
         log.info("serving HTTP on %s", config.address)
 
     async def stop(self) -> None:
-        if self._runner is not None:
-            await self._runner.cleanup()
-            self._runner = None
+        if self._server is not None:
+            await self._server.stop()
+            self._server = None
 
     def _application(self) -> web.Application:
         live: dict[str, Check] = {"serializable_read": self._read_here}

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.ids import IdSource
+from podling.aiokit.web_server import WebServer
 from podling.node.runtime.streaming import command_clients, port_forward, remote_command
 from podling.node.runtime.streaming.command_clients import SpdyClient, WebSocketClient
 from podling.node.runtime.streaming.pod_ports import PodPorts
@@ -38,25 +39,22 @@ class StreamingServer:
         self._ids = ids
         self._expected: dict[str, Handler] = {}
         """By token."""
-        self._runner: web.AppRunner | None = None
+        app = web.Application()
+        app.router.add_route("*", "/{kind}/{token}", self._serve)
+        runner = web.AppRunner(
+            app, access_log=None, handler_cancellation=True, shutdown_timeout=STOP_SECONDS
+        )
+        self._server = WebServer(runner)
         self._base = ""
 
     async def start(self) -> None:
         """Raises OSError if there is no port."""
-        app = web.Application()
-        app.router.add_route("*", "/{kind}/{token}", self._serve)
-        self._runner = web.AppRunner(
-            app, access_log=None, handler_cancellation=True, shutdown_timeout=STOP_SECONDS
-        )
-        await self._runner.setup()
-        await web.TCPSite(self._runner, "127.0.0.1", 0).start()
-        self._base = f"http://127.0.0.1:{self._runner.addresses[0][1]}"
+        port = await self._server.start("127.0.0.1", 0, None)
+        self._base = f"http://127.0.0.1:{port}"
 
     async def stop(self) -> None:
         """Ends every stream, and the commands that run for one."""
-        if self._runner is not None:
-            await self._runner.cleanup()
-            self._runner = None
+        await self._server.stop()
 
     def command_url(
         self, kind: str, wanted: Wanted, execute: Execute, resize: Resize | None = None
@@ -95,6 +93,7 @@ class StreamingServer:
         handler = self._expected.pop(request.match_info["token"], None)
         if handler is None:
             return web.Response(status=HTTPStatus.NOT_FOUND, text="this URL is not valid any more")
+        self._server.anonymous.authenticated(request)
         return await handler(request)
 
 

@@ -8,7 +8,7 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from podling.aiokit.https_server import HttpsServer
+from podling.aiokit.web_server import WebServer
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
@@ -61,7 +61,7 @@ class AgentServer:
             keepalive_timeout=IDLE_SECONDS,
             auto_decompress=False,
         )
-        self._server = HttpsServer(runner)
+        self._server = WebServer(runner)
 
     async def start(self) -> None:
         layout = self._layout
@@ -81,7 +81,7 @@ class AgentServer:
 
     async def _hello(self, request: web.Request) -> web.Response:
         if groups := _groups(request):
-            self._server.authenticated(request)
+            self._server.anonymous.authenticated(request)
         return _json(self._reporter.hello(groups))
 
     async def _echo(self, request: web.Request) -> web.Response:
@@ -128,7 +128,7 @@ class AgentServer:
             raise PermissionError("this machine was removed from the cluster")
         if groups.isdisjoint(allowed):
             raise PermissionError(f"this takes a certificate of {' or '.join(allowed)}")
-        self._server.authenticated(request)
+        self._server.anonymous.authenticated(request)
         return groups
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.aiokit import acceptor
+from podling.aiokit import anonymous_peers
 from podling.aiokit.acceptor import PeerTimeouts
 from podling.controlplane.apiserver.rest.request_bodies import UNCOUNTED
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE
@@ -21,6 +21,7 @@ from tests.waiting import until
 
 SHORT = 0.1
 MEGABYTE = 1 << 20
+LIVEZ = b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
 @pytest.fixture
@@ -133,22 +134,44 @@ async def test_a_silent_peer_is_cut_off(certificates: Certificates, tls: bool, s
         await client.cut_off()
 
 
-async def test_who_has_asked_may_be_silent(certificates: Certificates) -> None:
-    async with running_server(certificates) as server, peer(server) as client:
-        client.send(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert (await client.answer())[0] == 200
-        newcomers = server.server.http._acceptors[0]._newcomers
-        await until(lambda: not newcomers, "the connection is no newcomer any more")
+@pytest.mark.parametrize(
+    ("sent", "status"),
+    [(LIVEZ, 200), (b"GET /api HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer no\r\n\r\n", 401)],
+    ids=["no credentials", "bad credentials"],
+)
+async def test_a_request_lifts_no_bounds_unless_it_is_authenticated(
+    certificates: Certificates, monkeypatch: pytest.MonkeyPatch, sent: bytes, status: int
+) -> None:
+    monkeypatch.setattr(anonymous_peers, "CONNECTIONS_MAX", 2)
+    async with running_server(certificates) as server, contextlib.AsyncExitStack() as stack:
+        admin = await stack.enter_async_context(peer(server, "admin"))
+        admin.send(LIVEZ)
+        assert (await admin.answer())[0] == 200
+        strangers = []
+        for _ in range(3):
+            strangers.append(await stack.enter_async_context(peer(server)))
+            strangers[-1].send(sent)
+            assert (await strangers[-1].answer())[0] == status
+        await strangers[0].cut_off()
+        admin.send(LIVEZ)
+        assert (await admin.answer())[0] == 200
+
+
+async def test_a_head_of_megabytes_is_not_kept(certificates: Certificates) -> None:
+    timeouts = PeerTimeouts(first_request=10 * PATIENCE)
+    async with running_server(certificates, timeouts=timeouts) as server, peer(server) as client:
+        client.send(b"GET /livez HTTP/1.1\r\n" + (b"A: " + b"a" * 30_000 + b"\r\n") * 100)
+        await client.cut_off()
 
 
 async def test_of_many_silent_peers_the_oldest_are_given_up(
     certificates: Certificates, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(acceptor, "NEWCOMERS_MAX", 2)
+    monkeypatch.setattr(anonymous_peers, "CONNECTIONS_MAX", 2)
     async with running_server(certificates) as server, contextlib.AsyncExitStack() as stack:
         silent = [await stack.enter_async_context(peer(server, tls=False)) for _ in range(6)]
         living = await stack.enter_async_context(peer(server, "admin"))
-        living.send(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
+        living.send(LIVEZ)
         assert (await living.answer())[0] == 200
         for client in silent[:4]:
             await client.cut_off()
