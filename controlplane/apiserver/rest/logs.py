@@ -4,6 +4,7 @@ Parameters are those of PodLogOptions; the node agent answers under
 `/containerLogs/NAMESPACE/POD/CONTAINER` as every kubelet does.
 """
 
+import re
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _NUMBERS = {"tailLines": 0, "sinceSeconds": 1, "limitBytes": 1}
 """Parameter -> its least value."""
 _FLAGS = ("follow", "previous", "timestamps")
+_HOST = re.compile(r"[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,13 +193,18 @@ def choose_container(pod: Object, wanted: str) -> str:
 def node_address(node: Object) -> NodeAddress:
     """From what the node agent reports. Raises errors.ServiceUnavailable until it does."""
     status = node.get("status") or {}
-    addresses = {one["type"]: one["address"] for one in status.get("addresses") or ()}
+    addresses = {one.get("type"): one.get("address") for one in status.get("addresses") or ()}
     host = addresses.get("InternalIP") or addresses.get("Hostname")
     port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port")
     if not host or not port:
         raise errors.ServiceUnavailable(
             f"node {meta.name(node)} has not reported where its agent can be reached"
             " (a hollow node never does)"
+        )
+    # Anything else could choose the path of a request that is made with this server's certificate.
+    if not _HOST.fullmatch(host):
+        raise errors.ServiceUnavailable(
+            f"node {meta.name(node)} reports the address {host!r}: no host name or IP address"
         )
     return NodeAddress(meta.name(node), host, port)
 

@@ -266,9 +266,21 @@ async def test_a_log_is_followed_through_to_the_node(
         await runner.cleanup()
 
 
-async def _bind_to_node(admin: aiohttp.ClientSession, port: int) -> None:
+async def test_a_node_cannot_turn_an_exec_into_another_request(
+    server: Server, admin: aiohttp.ClientSession
+) -> None:
+    """It would be made with the certificate of the API server, and could be an exec elsewhere."""
+    await _bind_to_node(admin, 1, f"::1]@{HOST}:{server.server.http.port}/version?[")
+    upgrade = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1"}
+    async with admin.get(f"{PODS}/a/exec?command=ls", headers=upgrade) as answer:
+        message = (await answer.json())["message"]
+        assert "gitVersion" not in message
+        assert (answer.status, "no host name or IP address" in message) == (503, True)
+
+
+async def _bind_to_node(admin: aiohttp.ClientSession, port: int, host: str = HOST) -> None:
     status = {
-        "addresses": [{"type": "InternalIP", "address": HOST}],
+        "addresses": [{"type": "InternalIP", "address": host}],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": port}},
     }
     node = {"metadata": {"name": "node-1"}, "status": status}
