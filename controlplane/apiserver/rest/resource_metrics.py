@@ -1,10 +1,11 @@
 """Answers requests for metrics.k8s.io, by which `kubectl top` and autoscalers learn what is used.
 
 Node agents are queried each time; nothing is kept here. What a node does not report is left out,
-as is a pod that has just been started.
+as is a report that cannot be read, and a pod that has just been started.
 """
 
 import asyncio
+import contextlib
 from collections.abc import Iterator
 
 import orjson
@@ -27,6 +28,10 @@ from podling.kube.objects.meta import Object
 SECONDS = 10.0
 """For which a node is waited for."""
 PATH = "/stats/summary"
+SUMMARY_MAX = 8 << 20
+"""Bytes of a node's report; a pod takes some thousands."""
+_UNREADABLE = (AttributeError, LookupError, TypeError, ValueError)
+"""What JSON of another shape raises."""
 
 
 class ResourceMetrics:
@@ -84,7 +89,11 @@ class ResourceMetrics:
                 asyncio.timeout(SECONDS),
                 self._nodes.open(node_address(node), PATH, {}) as answer,
             ):
-                body = b"".join([piece async for piece in answer.pieces()])
+                body = bytearray()
+                async for piece in answer.pieces():
+                    body += piece
+                    if len(body) > SUMMARY_MAX:
+                        return {}
                 summary: Object = orjson.loads(body) if answer.status == 200 else {}
                 return summary
         except (ApiError, OSError, TimeoutError, ValueError):
@@ -93,23 +102,25 @@ class ResourceMetrics:
 
 def _node_metrics(nodes: list[Object], summaries: dict[str, Object]) -> Iterator[Object]:
     for node in nodes:
-        if summary := summaries.get(meta.name(node)):
+        with contextlib.suppress(*_UNREADABLE):
+            summary = summaries[meta.name(node)]
             used = summary["node"]
             yield _metrics(NODE_METRICS, node, summary, used) | {"usage": _usage(used)}
 
 
 def _pod_metrics(pods: list[Object], summaries: dict[str, Object]) -> Iterator[Object]:
-    known = {
-        pod["podRef"]["uid"]: (summary, pod)
-        for summary in summaries.values()
-        for pod in summary["pods"]
-    }
+    """Of each pod, what its own node reports."""
+    by_node: dict[str, dict[str, Object]] = {}
+    for node, summary in summaries.items():
+        with contextlib.suppress(*_UNREADABLE):
+            by_node[node] = {used["podRef"]["uid"]: used for used in summary["pods"]}
     for pod in pods:
-        summary, used = known.get(meta.uid(pod), ({}, {}))
-        if containers := used.get("containers"):
-            yield _metrics(POD_METRICS, pod, summary, used) | {
-                "containers": [{"name": each["name"], "usage": _usage(each)} for each in containers]
-            }
+        with contextlib.suppress(*_UNREADABLE):
+            node = pod["spec"]["nodeName"]
+            used = by_node[node][meta.uid(pod)]
+            usages = [{"name": each["name"], "usage": _usage(each)} for each in used["containers"]]
+            if usages:
+                yield _metrics(POD_METRICS, pod, summaries[node], used) | {"containers": usages}
 
 
 def _metrics(kind: Kind, obj: Object, summary: Object, used: Object) -> Object:

@@ -3,6 +3,7 @@
 from typing import Any
 
 import orjson
+import pytest
 
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import PODS, Api, pod
@@ -63,6 +64,35 @@ async def test_a_node_that_cannot_be_asked_is_left_out(api: Api) -> None:
     await make_node(api, "n")
     api.node_logs.error = OSError("connection refused")
     assert (await api.get(f"{METRICS}/nodes")).json["items"] == []
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        [b"[1]"],
+        [b'{"node": {}, "pods": [{}]}'],
+        [b'{"node": 1, "pods": 1}'],
+        [orjson.dumps({"node": stats(1, 1), "pods": [], "windowSeconds": 1}), b" " * (9 << 20)],
+    ],
+    ids=["no object", "fields missing", "wrong types", "too long"],
+)
+async def test_a_report_that_cannot_be_read_is_left_out(api: Api, lines: list[bytes]) -> None:
+    await make_node(api, "n")
+    await api.create(PODS, pod("a", nodeName="n"))
+    api.node_logs.lines = lines
+    for resource in ("nodes", "pods"):
+        assert (await api.get(f"{METRICS}/{resource}")).json["items"] == []
+
+
+async def test_a_node_reports_only_on_its_own_pods(api: Api) -> None:
+    """Autoscalers act on what is reported."""
+    await make_node(api, "n")
+    own = await api.create(PODS, pod("own", nodeName="n"))
+    foreign = await api.create(PODS, pod("foreign", nodeName="other"))
+    pods = [used("", each["metadata"]["uid"]) for each in (own, foreign)]
+    api.node_logs.lines = [orjson.dumps({"pods": pods, "windowSeconds": 15.0})]
+    found = (await api.get(f"{METRICS}/pods")).json["items"]
+    assert [each["metadata"]["name"] for each in found] == ["own"]
 
 
 async def test_discovery_lists_it(api: Api) -> None:
