@@ -12,7 +12,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from podling.controlplane.scheduler.devices.allocator import Allocator, allocation_result
-from podling.controlplane.scheduler.devices.inventory import Allocations, Inventory
+from podling.controlplane.scheduler.devices.inventory import (
+    Allocations,
+    Inventory,
+    read_slice,
+    read_taint_rule,
+)
 from podling.controlplane.scheduler.node_info import NodeFacts
 from podling.controlplane.scheduler.plugins.dynamic_resources import pod_devices
 from podling.controlplane.scheduler.plugins.plugin import DeviceChange, PodRejected
@@ -93,8 +98,8 @@ class DeviceBinder:
     def allocator_for(self, node: NodeFacts) -> Allocator:
         if self._inventory is None:
             self._inventory = Inventory(
-                self._informers[kinds.RESOURCE_SLICE].objects(),
-                self._informers[kinds.DEVICE_TAINT_RULE].objects(),
+                self._informers[kinds.RESOURCE_SLICE].read(read_slice),
+                self._informers[kinds.DEVICE_TAINT_RULE].read(read_taint_rule),
             )
         return Allocator(self._inventory, self._allocations, node)
 

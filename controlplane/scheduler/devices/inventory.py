@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from podling.controlplane.scheduler.node_info import NodeFacts
@@ -69,6 +69,31 @@ class Pool:
     """Whether all its slices are there; until then nothing is allocated from it."""
 
 
+class Slice(NamedTuple):
+    """One ResourceSlice."""
+
+    pool: tuple[str, str]
+    """Driver and name."""
+    generation: int
+    slice_count: int
+    """Of its pool."""
+    devices: tuple[Device, ...]
+    """With their own taints only."""
+    limits: Amounts
+
+
+class TaintRule(NamedTuple):
+    """One DeviceTaintRule."""
+
+    selector: Mapping[str, str] | None
+    """Fields of `DeviceId`; None selects no device."""
+    taints: tuple[Object, ...]
+    """Its taint, if that keeps claims away."""
+
+    def selects(self, device: DeviceId) -> bool:
+        return self.selector is not None and self.selector.items() <= device._asdict().items()
+
+
 def selects(selector: Object | None, node: NodeFacts) -> bool:
     """Whether a NodeSelector matches; None matches all nodes."""
     return selector is None or any(
@@ -79,10 +104,10 @@ def selects(selector: Object | None, node: NodeFacts) -> bool:
 class Inventory:
     """What is published at one moment."""
 
-    def __init__(self, slices: Iterable[Object] = (), taint_rules: Sequence[Object] = ()) -> None:
-        by_pool: defaultdict[tuple[str, str], list[Object]] = defaultdict(list)
+    def __init__(self, slices: Iterable[Slice] = (), taint_rules: Sequence[TaintRule] = ()) -> None:
+        by_pool: defaultdict[tuple[str, str], list[Slice]] = defaultdict(list)
         for each in slices:
-            by_pool[each["spec"]["driver"], each["spec"]["pool"]["name"]].append(each["spec"])
+            by_pool[each.pool].append(each)
         self._pools: dict[str, list[Pool]] = {}
         """By node; under "" those with devices that several nodes reach."""
         for name in sorted(by_pool):
@@ -131,12 +156,11 @@ class Allocations:
         return left
 
 
-def _pool(specs: Sequence[Object], taint_rules: Sequence[Object]) -> Pool:
-    newest = max(spec["pool"].get("generation", 0) for spec in specs)
-    current = [spec for spec in specs if spec["pool"].get("generation", 0) == newest]
+def read_slice(resource_slice: Object) -> Slice:
+    """For `Informer.read`."""
+    spec, pool = resource_slice["spec"], resource_slice["spec"]["pool"]
     devices = tuple(
-        _device(spec, entry, taint_rules)
-        for spec in current
+        _device(spec, entry)
         for entry in spec.get("devices") or ()
         if not entry.get("bindingConditions")  # not waited for, so such a device is not offered
     )
@@ -146,27 +170,43 @@ def _pool(specs: Sequence[Object], taint_rules: Sequence[Object]) -> Pool:
         if device.shared
         for name, capacity in (device.spec.get("capacity") or {}).items()
     }
-    for spec in current:
-        limits.update(_counters(spec, spec.get("sharedCounters") or (), "name"))
-    return Pool(devices, limits, len(current) == current[0]["pool"]["resourceSliceCount"])
+    limits.update(_counters(spec, spec.get("sharedCounters") or (), "name"))
+    name = spec["driver"], pool["name"]
+    return Slice(name, pool.get("generation", 0), pool["resourceSliceCount"], devices, limits)
 
 
-def _device(spec: Object, entry: Object, taint_rules: Sequence[Object]) -> Device:
-    device_id = DeviceId(spec["driver"], spec["pool"]["name"], entry["name"])
+def read_taint_rule(rule: Object) -> TaintRule:
+    """For `Informer.read`."""
+    return TaintRule(rule["spec"].get("deviceSelector"), _repelling([rule["spec"]["taint"]]))
+
+
+def _pool(slices: Sequence[Slice], taint_rules: Sequence[TaintRule]) -> Pool:
+    newest = max(each.generation for each in slices)
+    current = [each for each in slices if each.generation == newest]
+    devices = tuple(_tainted(device, taint_rules) for each in current for device in each.devices)
+    limits = {key: amount for each in current for key, amount in each.limits.items()}
+    return Pool(devices, limits, len(current) == current[0].slice_count)
+
+
+def _tainted(device: Device, rules: Sequence[TaintRule]) -> Device:
+    added = [taint for rule in rules if rule.selects(device.id) for taint in rule.taints]
+    return replace(device, taints=(*device.taints, *added)) if added else device
+
+
+def _device(spec: Object, entry: Object) -> Device:
     place = entry if spec.get("perDeviceNodeSelection") else spec
-    taints = list(entry.get("taints") or ())
-    for rule in taint_rules:
-        selector = rule["spec"].get("deviceSelector")
-        if selector is not None and selector.items() <= device_id._asdict().items():
-            taints.append(rule["spec"]["taint"])
     return Device(
-        device_id,
+        DeviceId(spec["driver"], spec["pool"]["name"], entry["name"]),
         entry,
         place.get("nodeName") or "",
         place.get("nodeSelector"),
-        tuple(taint for taint in taints if taint["effect"] in (NO_SCHEDULE, NO_EXECUTE)),
+        _repelling(entry.get("taints") or ()),
         _counters(spec, entry.get("consumesCounters") or (), "counterSet"),
     )
+
+
+def _repelling(taints: Iterable[Object]) -> tuple[Object, ...]:
+    return tuple(taint for taint in taints if taint["effect"] in (NO_SCHEDULE, NO_EXECUTE))
 
 
 def _counters(spec: Object, counter_sets: Iterable[Object], name_field: str) -> Amounts:

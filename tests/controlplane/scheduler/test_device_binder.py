@@ -3,11 +3,13 @@
 from collections.abc import AsyncIterator
 from dataclasses import replace
 
+import orjson
 import pytest
 
 from podling.kube import kinds
 from podling.kube.objects import meta, resource_claims
 from podling.kube.objects.meta import Object
+from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.controllers.world import CONFIG, World, running
 from tests.controlplane.scheduler.devices.objects import GPUS, a_claim, a_slice, gpu, typed
 from tests.controlplane.scheduler.objects import node, pod
@@ -97,3 +99,25 @@ async def test_an_unused_allocation_that_keeps_a_pod_from_every_node_is_replaced
     await world.client.patch(kinds.RESOURCE_CLAIM, "claim", stale, "default", subresource="status")
     await make(world.client, user("late", resourceClaimName="claim"))
     await bound(world.client, late="n2")
+
+
+@pytest.mark.parametrize(
+    ("key", "spec"),
+    [
+        ("resourceslices/odd", a_slice(gpu("a", consumesCounters=[{"counterSet": "a"}]))["spec"]),
+        ("devicetaintrules/odd", {"deviceSelector": {}}),
+    ],
+    ids=["slice", "taint rule"],
+)
+async def test_what_is_stored_and_cannot_be_read_costs_only_itself(
+    key: str, spec: Object
+) -> None:
+    """Such as one that another version accepted."""
+    storage = MemoryStorage()
+    odd = {"metadata": {"name": "odd", "uid": "1"}, "spec": spec}
+    await storage.put(f"/registry/{key}".encode(), orjson.dumps(odd), expected_revision=0)
+    config = replace(CONFIG, node_monitor_grace_period=600)
+    async with running(config, storage=storage) as world, scheduling_with(world.client):
+        await make(world.client, node("n2"), GPUS, a_claim(), a_slice(gpu("b"), node="n2"))
+        await make(world.client, user("wants", resourceClaimName="claim"))
+        await bound(world.client, wants="n2")

@@ -9,7 +9,12 @@ from podling.controlplane.scheduler.devices.allocator import (
     SearchTooLongError,
     allocation_result,
 )
-from podling.controlplane.scheduler.devices.inventory import Allocations, Inventory
+from podling.controlplane.scheduler.devices.inventory import (
+    Allocations,
+    Inventory,
+    read_slice,
+    read_taint_rule,
+)
 from podling.controlplane.scheduler.devices.requests import ClaimError, requests_of
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.devices.objects import (
@@ -62,6 +67,10 @@ PARTITIONED = [
 ]
 
 
+def inventory_of(slices: Sequence[Object], rules: Sequence[Object] = ()) -> Inventory:
+    return Inventory(map(read_slice, slices), list(map(read_taint_rule, rules)))
+
+
 def allocate(inventory: Inventory, claims: Sequence[Object]) -> list[Object | None]:
     allocations, results = Allocations(), []
     for number, claim in enumerate(claims):
@@ -111,17 +120,17 @@ def names(result: Object | None) -> str:
 def test_claims_get_the_first_devices_that_fit(
     slices: list[Object], claims: list[Object], devices: str
 ) -> None:
-    assert " ".join(map(names, allocate(Inventory(slices), claims))) == devices
+    assert " ".join(map(names, allocate(inventory_of(slices), claims))) == devices
 
 
 def test_a_rule_taints_the_devices_that_it_selects() -> None:
     rule = {"spec": {"deviceSelector": {"driver": DRIVER, "device": "a"}, "taint": TAINT}}
-    assert list(map(names, allocate(Inventory(THREE, [rule]), [ONE]))) == ["b"]
+    assert list(map(names, allocate(inventory_of(THREE, [rule]), [ONE]))) == ["b"]
 
 
 def test_an_allocation_has_the_configuration_and_the_nodes_that_reach_it() -> None:
     opaque = {"opaque": {"driver": DRIVER, "parameters": {"sharing": "none"}}}
-    inventory = Inventory([a_slice(gpu("a"), node="", nodeSelector=rack("1"))])
+    inventory = inventory_of([a_slice(gpu("a"), node="", nodeSelector=rack("1"))])
     result = {"request": "gpu", "driver": DRIVER, "pool": "network", "device": "a"}
     devices = {"results": [result], "config": [{"source": "FromClaim", **opaque}]}
     found = allocate(inventory, [a_claim(config=[opaque])])
@@ -131,10 +140,10 @@ def test_an_allocation_has_the_configuration_and_the_nodes_that_reach_it() -> No
 def test_a_selector_that_fails_is_an_error_of_the_claim() -> None:
     claim = a_claim(exactly(selectors=cel(f'device.attributes["{DRIVER}"].colour == "red"')))
     with pytest.raises(ClaimError, match=r"claim default/claim: selector #0: .*colour"):
-        allocate(Inventory(THREE), [claim])
+        allocate(inventory_of(THREE), [claim])
 
 
 def test_a_search_that_would_take_years_is_given_up() -> None:
-    inventory = Inventory([a_slice(*(gpu(f"d{number}") for number in range(64)))])
+    inventory = inventory_of([a_slice(*(gpu(f"d{number}") for number in range(64)))])
     with pytest.raises(SearchTooLongError):
         allocate(inventory, [a_claim(exactly(count=16), exactly("other", selectors=LARGE))])
