@@ -8,6 +8,10 @@ identifiers or key usage; before it, a chain had to end in a self-signed root.
 import ssl
 from pathlib import Path
 
+GRPC_HANDSHAKE_SECONDS = 20.0
+"""For servers of the gRPC library: as long as its clients wait. Its own limit would keep a peer
+without a certificate, and some 64 KiB for it, for two minutes."""
+
 
 def verifying_context(*, cafile: Path | str = "", cadata: str = "") -> ssl.SSLContext:
     """Trusts each of these PEM certificates; without any, the host's authorities.

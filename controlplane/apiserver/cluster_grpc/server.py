@@ -11,6 +11,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_health.v1.health import aio as health
 from grpc_reflection.v1alpha import reflection
 
+from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.cluster_grpc import status_codes
@@ -67,6 +68,7 @@ class GrpcServerConfig:
     """What the messages of all calls may take together."""
     message_seconds: float = 10.0
     """How long a call's message may take to come."""
+    handshake_seconds: float = GRPC_HANDSHAKE_SECONDS
 
 
 class GrpcServer:
@@ -95,6 +97,7 @@ class GrpcServer:
                 # What is compressed may be a thousand times as large in memory.
                 ("grpc.compression_enabled_algorithms_bitset", 1),
                 ("grpc.so_reuseport", 0),
+                ("grpc.server_handshake_timeout_ms", int(self._config.handshake_seconds * 1000)),
                 # A client that watches may want to know whether this server still lives.
                 ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
             ],

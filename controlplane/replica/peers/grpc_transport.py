@@ -16,6 +16,7 @@ import grpc.aio
 
 from podling.aiokit import addresses
 from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.raft.messages import InstallSnapshot, Message
 from podling.controlplane.raftpb import peer_pb2_grpc
 from podling.controlplane.replica.members.membership import Member
@@ -50,6 +51,7 @@ MAX_NEWCOMERS = 16
 SERVER_OPTIONS = (
     *CHANNEL_OPTIONS,
     ("grpc.so_reuseport", 0),
+    ("grpc.server_handshake_timeout_ms", int(GRPC_HANDSHAKE_SECONDS * 1000)),
     ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
     ("grpc.keepalive_permit_without_calls", 1),
 )

@@ -17,6 +17,7 @@ from grpc_health.v1.health import aio as health
 
 from podling.aiokit import addresses
 from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.etcd import etcd_api, unix_socket
 from podling.controlplane.store.etcd.admission import MAX_CALLS
@@ -110,6 +111,7 @@ def _options(config: ListenerConfig) -> list[tuple[str, int]]:
         ("grpc.max_send_message_length", -1),
         # One process serves one address; another must fail to bind, not take half the calls.
         ("grpc.so_reuseport", 0),
+        ("grpc.server_handshake_timeout_ms", int(GRPC_HANDSHAKE_SECONDS * 1000)),
         # etcd's clients ping every 30 s, idle or not; the library would hang up on them.
         ("grpc.keepalive_permit_without_calls", 1),
         ("grpc.http2.min_recv_ping_interval_without_data_ms", 1000),

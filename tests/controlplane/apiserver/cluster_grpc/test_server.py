@@ -322,3 +322,16 @@ async def test_a_revoked_certificate_loses_its_watch(certificates: Certificates)
             assert (await refused(watch.read()))[1]["code"] == 401
             assert (await refused(client.create(config_map("a"))))[1]["code"] == 403
         await server.stop()
+
+
+async def test_a_peer_without_a_handshake_is_cut_off(certificates: Certificates) -> None:
+    tls = TlsFiles(*(str(certificates.path(n)) for n in ("server.crt", "server.key", "ca.crt")))
+    config = GrpcServerConfig(f"{HOST}:0", tls, "1.2.3", handshake_seconds=0.1)
+    async with running_api() as api:
+        server = GrpcServer(config, api.core, report)
+        await server.start()
+        reader, writer = await asyncio.open_connection(HOST, server.port)
+        async with asyncio.timeout(PATIENCE):
+            assert await reader.read() == b""
+        writer.close()
+        await server.stop()
