@@ -2,12 +2,16 @@
 
 import argparse
 import asyncio
+import contextlib
+import os
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import uvloop
@@ -65,6 +69,16 @@ class Killer:
         return self._rng.sample(all_members, self._rng.randrange(2, len(all_members) + 1))
 
 
+@contextlib.contextmanager
+def spinning(count: int) -> Iterator[None]:
+    """Within, so many processes use all the time that they get; none outlives this one."""
+    command = [sys.executable, "-S", "-c", f"import os\nwhile os.getppid() == {os.getpid()}: pass"]
+    with contextlib.ExitStack() as neighbours:
+        for _ in range(count):
+            neighbours.callback(neighbours.enter_context(subprocess.Popen(command)).kill)
+        yield
+
+
 async def run(folder: Path, options: argparse.Namespace) -> None:
     rng = random.Random(options.seed)
     began = time.monotonic()
@@ -89,6 +103,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--kills", type=int, default=1000)
     parser.add_argument("--members", type=int, default=3)
+    parser.add_argument("--spinning", type=int, default=0, help="busy processes beside them")
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(2**32))
     options = parser.parse_args()
     print(f"seed {options.seed}", flush=True)
@@ -96,7 +111,8 @@ def main() -> int:
     folder = Path(tempfile.mkdtemp(prefix="podling-kills-"))
     failed = True
     try:
-        uvloop.run(run(folder, options))
+        with spinning(options.spinning):
+            uvloop.run(run(folder, options))
         failed = False
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
