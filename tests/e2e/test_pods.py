@@ -49,23 +49,26 @@ def connections(layout: Layout, process: str) -> int:
 def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
     podling_namespace: ClusterNamespace,
 ) -> None:
-    """Also where a volume lies over /tmp, below which a test's cluster has its folder."""
+    """Also with a volume at or below /tmp, below which a test's cluster has its folder."""
     layout = podling_namespace.cluster.launcher.layout
     look = f"ls {layout.key('ca')} {layout.kubeconfig} 2>&1 | grep -c 'No such file'; echo a > a"
-    mount = {"volumeMounts": [{"name": "tmp", "mountPath": "/tmp"}]}
     command = ("sh", "-c", f"{look}; cat $HOME/a")
+    paths = {"over": "/tmp", "beside": "/tmp/a/b", "above": str(layout.root.parent)}
     apply(
         podling_namespace,
         pod("plain", command, restartPolicy="Never"),
-        pod(
-            "covered",
-            command,
-            restartPolicy="Never",
-            volumes=[{"name": "tmp", "emptyDir": {}}],
-            **mount,
+        *(
+            pod(
+                name,
+                command,
+                restartPolicy="Never",
+                volumes=[{"name": "tmp", "emptyDir": {}}],
+                volumeMounts=[{"name": "tmp", "mountPath": path}],
+            )
+            for name, path in paths.items()
         ),
     )
-    for name in ("plain", "covered"):
+    for name in ("plain", *paths):
         podling_namespace.kubectl(
             "wait", "--for=jsonpath={.status.phase}=Succeeded", f"pod/{name}", "--timeout=80s"
         )
