@@ -5,6 +5,7 @@ given up: it has had the most time, and the next client is served whatever other
 
 Every byte counts for as long as its connection is anonymous. Only the HTTP library knows which it
 still holds, as an unfinished head, a pipelined request, an unread body or an answer to one of them.
+What TLS holds, up to 400 KiB for a hostile handshake, is bounded by number and time only.
 Once a peer has authenticated, its bytes no longer pass through here.
 """
 

@@ -109,9 +109,7 @@ async def test_an_unused_allocation_that_keeps_a_pod_from_every_node_is_replaced
     ],
     ids=["slice", "taint rule"],
 )
-async def test_what_is_stored_and_cannot_be_read_costs_only_itself(
-    key: str, spec: Object
-) -> None:
+async def test_what_is_stored_and_cannot_be_read_costs_only_itself(key: str, spec: Object) -> None:
     """Such as one that another version accepted."""
     storage = MemoryStorage()
     odd = {"metadata": {"name": "odd", "uid": "1"}, "spec": spec}
