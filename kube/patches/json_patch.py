@@ -5,8 +5,13 @@
 
 Paths are JSON Pointers (RFC 6901): `~1` stands for a slash, `~0` for a tilde, `-` for the place
 after a list's last item.
+
+Kubernetes takes more than the RFC allows, and clients count on it: a field that an object lacks
+reads as null, so it can be replaced and tested for; a missing `value` is null; a negative index
+counts from the end. Source: gopkg.in/evanphx/json-patch.v4.
 """
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -19,6 +24,7 @@ MAX_OPERATIONS = 10_000
 MAX_COPIED_BYTES = 3 * 1024 * 1024
 """All `copy` operations of a patch together: a few of them could otherwise fill any memory."""
 _MAX_DEPTH = 128
+_INDEX = re.compile(r"[+-]?[0-9]{1,9}")
 
 
 class JsonPatchError(ValueError):
@@ -61,14 +67,13 @@ def _step(doc: Any, operation: Any) -> tuple[Any, int]:
     """Carry out one operation; returns the document and how many bytes were copied."""
     if not isinstance(operation, dict):
         raise JsonPatchError("must be an object")
-    path = _pointer(operation, "path")
+    path, value = _pointer(operation, "path"), operation.get("value")
     match operation.get("op"):
         case "add":
-            return _add(doc, path, _value(operation)), 0
+            return _add(doc, path, value), 0
         case "remove":
             return _remove(doc, path), 0
         case "replace":
-            value = _value(operation)
             _get(doc, path)
             return (_edit(doc, path, lambda at, key: _put(at, key, value)) if path else value), 0
         case "move":
@@ -81,7 +86,7 @@ def _step(doc: Any, operation: Any) -> tuple[Any, int]:
             value = _get(doc, _pointer(operation, "from"))
             return _add(doc, path, value), _size(value)
         case "test":
-            _test(doc, path, operation.get("value"))
+            _test(doc, path, value)
             return doc, 0
     raise JsonPatchError(f"unknown op {operation.get('op')!r}")
 
@@ -99,14 +104,11 @@ def _pointer(operation: Mapping[str, Any], name: str) -> list[str]:
     return [step.replace("~1", "/").replace("~0", "~") for step in steps]
 
 
-def _value(operation: Mapping[str, Any]) -> Any:
-    if "value" not in operation:
-        raise JsonPatchError("'value' is missing")
-    return operation["value"]
-
-
 def _get(doc: Any, path: Sequence[str]) -> Any:
-    for step in path:
+    """None where only the last step is missing, and names a field."""
+    for number, step in enumerate(path, 1):
+        if number == len(path) and isinstance(doc, dict):
+            return doc.get(step)
         doc = doc[_key(doc, step, path)]
     return doc
 
@@ -116,18 +118,18 @@ def _key(at: Any, step: str, path: Sequence[str]) -> Any:
     if isinstance(at, dict) and step in at:
         return step
     if isinstance(at, list) and step != "-":
-        index = _index(step)
-        if index < len(at):
+        index = _index(step, len(at))
+        if 0 <= index < len(at):
             return index
     raise JsonPatchError(f"there is nothing at {_show(path)}")
 
 
-def _index(step: str) -> int:
-    """RFC 6901: digits without a leading zero."""
-    plain = step.isascii() and step.isdigit() and len(step) < 10
-    if not plain or (step[0] == "0" and len(step) > 1):
+def _index(step: str, places: int) -> int:
+    """Counted from the first of so many places; it may lie outside them."""
+    if not _INDEX.fullmatch(step):
         raise JsonPatchError(f"{step!r} is not a list index")
-    return int(step)
+    index = int(step)
+    return index + places if index < 0 else index
 
 
 def _edit(at: Any, path: Sequence[str], change: Callable[[Any, str], Any]) -> Any:
@@ -149,8 +151,8 @@ def _add(doc: Any, path: Sequence[str], value: Any) -> Any:
             return {**at, step: value}
         if not isinstance(at, list):
             raise JsonPatchError(f"{_show(path[:-1])} is neither an object nor a list")
-        index = len(at) if step == "-" else _index(step)
-        if index > len(at):
+        index = len(at) if step == "-" else _index(step, len(at) + 1)
+        if not 0 <= index <= len(at):
             raise JsonPatchError(f"{_show(path)} is beyond the end of the list")
         return [*at[:index], value, *at[index:]]
 
@@ -159,7 +161,7 @@ def _add(doc: Any, path: Sequence[str], value: Any) -> Any:
 
 def _put(at: Any, step: str, value: Any) -> Any:
     copy = at.copy()
-    copy[_key(at, step, [step])] = value
+    copy[step if isinstance(at, dict) else _key(at, step, [step])] = value
     return copy
 
 

@@ -76,21 +76,49 @@ def test_the_examples_of_the_rfc(
 
 
 @pytest.mark.parametrize(
+    ("operation", "changes"),
+    [
+        ({"op": "replace", "path": "/a/c", "value": 2}, {"a": {"b": 1, "c": 2}}),
+        ({"op": "test", "path": "/a/c", "value": None}, {}),
+        ({"op": "test", "path": "/a/c"}, {}),
+        ({"op": "copy", "from": "/a/c", "path": "/a/b"}, {"a": {"b": None}}),
+        ({"op": "add", "path": "/a"}, {"a": None}),
+        ({"op": "replace", "path": "/a"}, {"a": None}),
+        ({"op": "add", "path": "/list/-1", "value": 3}, {"list": [1, 2, 3]}),
+        ({"op": "add", "path": "/list/-3", "value": 3}, {"list": [3, 1, 2]}),
+        ({"op": "replace", "path": "/list/-1", "value": 3}, {"list": [1, 3]}),
+        ({"op": "remove", "path": "/list/-2"}, {"list": [2]}),
+        ({"op": "remove", "path": "/list/01"}, {"list": [1]}),
+    ],
+)
+def test_what_kubernetes_takes_beyond_the_rfc(
+    operation: dict[str, Any], changes: dict[str, Any]
+) -> None:
+    doc = {"a": {"b": 1}, "list": [1, 2]}
+    assert json_patch.apply(doc, [operation]) == doc | changes
+
+
+@pytest.mark.parametrize(
     ("patch", "text"),
     [
         ({}, "must be a list"),
         ([1], "operation 0: must be an object"),
-        ([{"op": "add", "path": "/a"}], "'value' is missing"),
         ([{"op": "add", "value": 1}], "'path' is missing"),
         ([{"op": "add", "path": "a", "value": 1}], "begin with a slash"),
         ([{"op": "fly", "path": "/a"}], "unknown op 'fly'"),
         ([{"path": "/a"}], "unknown op None"),
         ([{"op": "remove", "path": "/none"}], 'nothing at "/none"'),
-        ([{"op": "replace", "path": "/none", "value": 1}], 'nothing at "/none"'),
+        ([{"op": "replace", "path": "/none/x", "value": 1}], 'nothing at "/none/x"'),
+        ([{"op": "replace", "path": "/list/2", "value": 1}], 'nothing at "/list/2"'),
+        ([{"op": "test", "path": "/none/x", "value": None}], 'nothing at "/none/x"'),
+        ([{"op": "test", "path": "/list/2", "value": None}], 'nothing at "/list/2"'),
+        ([{"op": "test", "path": "/none", "value": []}], "testing"),
+        ([{"op": "test", "path": "/a", "value": None}], "testing"),
         ([{"op": "remove", "path": ""}], "cannot be removed"),
         ([{"op": "add", "path": "/list/9", "value": 1}], "beyond the end"),
-        ([{"op": "add", "path": "/list/01", "value": 1}], "not a list index"),
-        ([{"op": "add", "path": "/list/-1", "value": 1}], "not a list index"),
+        ([{"op": "add", "path": "/list/-4", "value": 1}], "beyond the end"),
+        ([{"op": "remove", "path": "/list/-3"}], "nothing at"),
+        ([{"op": "add", "path": "/list/x", "value": 1}], "not a list index"),
         ([{"op": "remove", "path": "/list/-"}], "nothing at"),
         ([{"op": "add", "path": "/list/0/x", "value": 1}], "neither an object nor a list"),
         ([{"op": "move", "from": "/a", "path": "/a/b"}], "into itself"),
