@@ -63,7 +63,7 @@ def _merge_map(original: Mapping[str, Any], patch: Mapping[str, Any], rule: Fiel
     for name, value in patch.items():
         if name.startswith("$") and _is_directive(name):
             continue
-        if value is None:
+        if value is None or (name not in result and _directive(value) == "delete"):
             result.pop(name, None)
         else:
             order = patch.get(ORDER_PREFIX + name)
@@ -71,6 +71,11 @@ def _merge_map(original: Mapping[str, Any], patch: Mapping[str, Any], rule: Fiel
     _reorder(result, patch, rule)
     _delete_values(result, patch)
     return result
+
+
+def _directive(value: Any) -> Any:
+    """The `$patch` of an object; None of one without, and of any other value."""
+    return value.get(PATCH) if isinstance(value, dict) else None
 
 
 def _is_directive(name: str) -> bool:
@@ -92,7 +97,9 @@ def _merge(original: Any, value: Any, rule: Field | None, order: Any) -> Any:
         base = original if isinstance(original, dict) and not replaces else {}
         return _merge_map(base, value, rule)
     if isinstance(value, list) and rule is not None and "merge" in rule.patch_strategies:
-        return _merge_list(original if isinstance(original, list) else [], value, rule, order)
+        if isinstance(original, list):
+            return _merge_list(original, value, rule, order)
+        return _new_list(value, rule)
     return value
 
 
@@ -103,8 +110,8 @@ def _retained(original: Mapping[str, Any], patch: Mapping[str, Any]) -> Object:
         return dict(original)
     if not isinstance(keys, list):
         raise StrategicMergeError(f"{RETAIN_KEYS} must be a list of field names")
-    for name in patch:
-        if not _is_directive(name) and name not in keys:
+    for name, value in patch.items():
+        if value is not None and not _is_directive(name) and name not in keys:
             raise StrategicMergeError(f"{RETAIN_KEYS} does not name {name!r}, which the patch sets")
     return {name: value for name, value in original.items() if name in keys}
 
@@ -138,12 +145,17 @@ def _delete_values(result: Object, patch: Mapping[str, Any]) -> None:
 # Lists
 
 
+def _new_list(patch: list[Any], rule: Field) -> list[Any]:
+    """With nothing to merge into, items are not matched: port 53 may be there for UDP and TCP."""
+    return [_merge(None, item, rule.item, None) for item in patch if _directive(item) is None]
+
+
 def _merge_list(original: list[Any], patch: list[Any], rule: Field, order: Any) -> list[Any]:
     identify = _identifier(rule)
     if rule.patch_merge_key:
         additions, replaces, deleted = _directives(patch, identify)
         if replaces:
-            return [_merge_map({}, item, rule.item) for item in additions]
+            return _new_list(additions, rule)
         kept = [item for item in original if identify(item) not in deleted]
         merged = _merge_items(kept, additions, rule.item, identify)
     else:
@@ -163,7 +175,7 @@ def _directives(patch: list[Any], identify: _Identify) -> tuple[list[Object], bo
     replaces = False
     deleted: set[_Identity] = set()
     for item in patch:
-        directive = item.get(PATCH) if isinstance(item, dict) else None
+        directive = _directive(item)
         if directive is None:
             identify(item)
             additions.append(item)

@@ -145,6 +145,47 @@ def test_retain_keys_drops_the_other_fields() -> None:
     }
 
 
+def test_retain_keys_need_not_name_what_the_patch_removes() -> None:
+    """What kubectl and Helm send when a manifest gives a volume another source."""
+    doc = {"spec": {"volumes": [{"name": "v", "configMap": {"name": "c"}}]}}
+    volume = {"$retainKeys": ["emptyDir", "name"], "configMap": None, "emptyDir": {}, "name": "v"}
+    patch = {"spec": {"$setElementOrder/volumes": [{"name": "v"}], "volumes": [volume]}}
+    assert strategic_merge.apply(doc, patch, POD_TYPE) == {
+        "spec": {"volumes": [{"name": "v", "emptyDir": {}}]}
+    }
+
+
+DNS_PORTS = [
+    {"containerPort": 53, "protocol": "UDP"},
+    {"containerPort": 9153},
+    {"containerPort": 53, "protocol": "TCP"},
+]
+
+
+@pytest.mark.parametrize(
+    "patch",
+    [
+        [{"name": "a", "ports": DNS_PORTS}],
+        [{"name": "new", "ports": DNS_PORTS}],
+        [{"name": "a", "$patch": "delete"}, {"name": "a", "ports": DNS_PORTS}],
+        [{"$patch": "replace"}, {"name": "a", "ports": DNS_PORTS}],
+    ],
+)
+def test_a_new_list_keeps_items_with_equal_merge_keys(patch: list[Any]) -> None:
+    merged = strategic_merge.apply(containers("a"), {"spec": {"containers": patch}}, POD_TYPE)
+    assert merged["spec"]["containers"][0]["ports"] == DNS_PORTS
+
+
+def test_the_items_of_a_new_list_need_no_merge_key() -> None:
+    patch = {"spec": {"imagePullSecrets": [{"name": None}]}}
+    assert strategic_merge.apply({}, patch, POD_TYPE) == {"spec": {"imagePullSecrets": [{}]}}
+
+
+def test_deleting_an_object_that_is_not_there_makes_none() -> None:
+    patch = {"spec": {"affinity": {"$patch": "delete"}}}
+    assert strategic_merge.apply(containers("a"), patch, POD_TYPE) == containers("a")
+
+
 def test_no_directive_is_ever_stored() -> None:
     patch = {
         "spec": {
@@ -185,8 +226,9 @@ def test_no_directive_is_ever_stored() -> None:
     ],
 )
 def test_a_refusal_says_what_is_wrong(patch: Any, text: str) -> None:
+    doc = containers("a", "b") | {"metadata": {"finalizers": ["a"]}}
     with pytest.raises(StrategicMergeError, match=text):
-        strategic_merge.apply(containers("a", "b"), patch, POD_TYPE)
+        strategic_merge.apply(doc, patch, POD_TYPE)
 
 
 RECORDED = json.loads((Path(__file__).parent / "data" / "kubectl_strategic_merge.json").read_text())
