@@ -183,7 +183,7 @@ def _field(types: Mapping[str, AnyOpenApi], schema: AnyOpenApi, required: bool =
 def _reference(types: Mapping[str, AnyOpenApi], name: str, schema: AnyOpenApi) -> Field:
     """A field of a named type, which is not always a struct."""
     if name in _SPECIAL:
-        return Field(_SPECIAL[name])
+        return Field(_SPECIAL[name], default=schema.get("default"))
     target = types[name]
     if target.get("type") == "object" and name not in _FREE:
         map_type = schema.get("x-kubernetes-map-type", "")

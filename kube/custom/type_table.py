@@ -11,9 +11,10 @@ from podling.kube.custom.embedded import OBJECT_META
 from podling.kube.custom.structural import OpenApi
 
 _INT_OR_STRING: Final = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
+_PRESERVE: Final = "x-kubernetes-preserve-unknown-fields"
 _KEPT: Final = (
     "type", "format", "default", "x-kubernetes-list-type", "x-kubernetes-list-map-keys",
-    "x-kubernetes-map-type", "x-kubernetes-preserve-unknown-fields",
+    "x-kubernetes-map-type", _PRESERVE,
 )  # fmt: skip
 """The keywords that decide how a value is merged and encoded. `validation` checks limits."""
 
@@ -44,9 +45,11 @@ def _add_type(types: dict[str, OpenApi], name: str, schema: OpenApi) -> None:
     types[name] = {}  # taken: a field called `a.b` must not be confused with `b` in `a`
     result = _kept(schema)
     result["properties"] = {
-        field: _field(types, f"{name}.{field}", inner)
+        field: _field(types, f"{name}.{field}", _below(schema, inner))
         for field, inner in schema["properties"].items()
     }
+    if schema.get("additionalProperties") is True:
+        result[_PRESERVE] = True
     if schema.get("required"):
         result["required"] = list(schema["required"])
     result.pop("default", None)
@@ -56,22 +59,27 @@ def _add_type(types: dict[str, OpenApi], name: str, schema: OpenApi) -> None:
 def _field(types: dict[str, OpenApi], name: str, schema: OpenApi) -> OpenApi:
     if "$ref" in schema:
         return schema
+    default = {"default": schema["default"]} if schema.get("default") is not None else {}
     if schema.get("x-kubernetes-int-or-string"):
-        return {"$ref": _INT_OR_STRING}
+        return {"$ref": _INT_OR_STRING, **default}
     if schema.get("x-kubernetes-embedded-resource"):
         schema = _as_resource(schema)
     if schema.get("properties"):
         while name in types:
             name += "_"
         _add_type(types, name, schema)
-        default = {"default": schema["default"]} if schema.get("default") is not None else {}
         return {"$ref": name, **default}
     result = _kept(schema)
     for word in ("items", "additionalProperties"):
         if isinstance(schema.get(word), Mapping):
-            result[word] = _field(types, name, schema[word])
+            result[word] = _field(types, name, _below(schema, schema[word]))
     return result
 
 
+def _below(parent: OpenApi, schema: OpenApi) -> OpenApi:
+    """Unknown fields may be applied at any depth below a schema that preserves them."""
+    return {**schema, _PRESERVE: True} if parent.get(_PRESERVE) else schema
+
+
 def _kept(schema: OpenApi) -> dict[str, Any]:
-    return {word: schema[word] for word in _KEPT if schema.get(word) not in (None, "", False)}
+    return {word: schema[word] for word in _KEPT if schema.get(word) is not None}

@@ -7,6 +7,7 @@ A JSON parser keeps the last of several equal keys and says nothing. `fieldValid
 name them, so the bodies of such requests are read a second time, by a parser that sees each pair.
 """
 
+import contextlib
 import json
 from typing import Any
 
@@ -77,6 +78,27 @@ def is_too_deep(value: Any) -> bool:
         if not layer:
             return False
     return True
+
+
+def equal(left: Any, right: Any) -> bool:
+    """JSON's equality: 1 is 1.0, but unlike in Python it is not true."""
+    if left != right:
+        return False
+    # Equal values nearly always have equal texts, which is found without walking them.
+    with contextlib.suppress(orjson.JSONEncodeError):
+        sort = orjson.OPT_SORT_KEYS
+        if orjson.dumps(left, option=sort) == orjson.dumps(right, option=sort):
+            return True
+    return _have_same_booleans(left, right)
+
+
+def _have_same_booleans(left: Any, right: Any) -> bool:
+    """Of two values that Python takes for equal."""
+    if isinstance(left, dict):
+        return all(_have_same_booleans(value, right[name]) for name, value in left.items())
+    if isinstance(left, list):
+        return all(map(_have_same_booleans, left, right))
+    return isinstance(left, bool) == isinstance(right, bool)
 
 
 def _duplicates(body: bytes) -> list[str]:

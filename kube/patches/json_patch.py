@@ -17,6 +17,7 @@ from typing import Any
 
 import orjson
 
+from podling.kube.encoding import strict_json
 from podling.kube.objects.meta import Object
 
 MAX_OPERATIONS = 10_000
@@ -179,19 +180,8 @@ def _remove(doc: Any, path: Sequence[str]) -> Any:
 
 def _test(doc: Any, path: Sequence[str], expected: Any) -> None:
     found = _get(doc, path)
-    if not _equal(found, expected):
+    if not strict_json.equal(found, expected):
         raise JsonPatchTestFailed(f"testing {_show(path)} failed: the value there is another")
-
-
-def _equal(left: Any, right: Any) -> bool:
-    """JSON's equality: unlike Python's, true is not 1."""
-    if isinstance(left, bool) or isinstance(right, bool):
-        return left is right
-    if isinstance(left, dict) and isinstance(right, dict):
-        return left.keys() == right.keys() and all(_equal(left[k], right[k]) for k in left)
-    if isinstance(left, list) and isinstance(right, list):
-        return len(left) == len(right) and all(map(_equal, left, right))
-    return bool(left == right)
 
 
 def _size(value: Any) -> int:

@@ -7,6 +7,7 @@ server sets, admission and validation, whose changes have no owner; then `settle
 
 from msgspec import Struct
 
+from podling.kube.encoding import strict_json
 from podling.kube.objects import meta
 from podling.kube.objects.errors import BadRequest
 from podling.kube.objects.meta import Object
@@ -31,6 +32,7 @@ _UNOWNED_METADATA = (
     "name", "namespace", "creationTimestamp", "selfLink", "uid", "clusterName", "generation",
     "managedFields", "resourceVersion",
 )  # fmt: skip
+_PRECONDITIONS = ("resourceVersion", "uid")
 UNOWNED: FieldSet = {
     "f:apiVersion": EMPTY,
     "f:kind": EMPTY,
@@ -96,7 +98,7 @@ def update(
 def settled(old: Object, new: Object) -> Object:
     """The old state if a write has changed nothing but times in `managedFields`, because what it
     changed was undone after `update` or `apply`; else the new one."""
-    if _without_entries(old) != _without_entries(new):
+    if not strict_json.equal(_without_entries(old), _without_entries(new)):
         return new
     entries = manager_entries.of(old), manager_entries.of(new)
     return old if manager_entries.equal_but_for_times(*entries) else new
@@ -249,8 +251,11 @@ def _ownable(fields: FieldSet, reset: FieldSet) -> FieldSet:
 
 def _writable(applied: Object, reset: FieldSet) -> Object:
     """The configuration without fields that are not written here, and without nulls for what the
-    server sets, which typed clients send."""
+    server sets, which typed clients send. Its preconditions hold wherever it is written."""
     config = _without_values(applied, reset)
+    if "metadata" in applied and "metadata" not in config:
+        given = meta.metadata(applied)
+        config["metadata"] = {name: given[name] for name in _PRECONDITIONS if given.get(name)}
     metadata = meta.metadata(config)
     nulls = [name for name in _UNOWNED_METADATA if metadata.get(name, "") is None]
     if nulls:

@@ -193,7 +193,8 @@ class Registry:
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:
             raise errors.AlreadyExists(kind=resource.kind, name=name)
-        obj["metadata"]["resourceVersion"] = str(result.revision)
+        if not call.options.dry_run:
+            obj["metadata"]["resourceVersion"] = str(result.revision)
         return obj
 
     async def update(
@@ -229,7 +230,7 @@ class Registry:
                 if newest:
                     raise
                 new = old
-            if new == old and (not newest or resource.is_current(kv)):
+            if new is old and (not newest or resource.is_current(kv)):
                 if newest:
                     return old
                 kv, newest = await self.get(resource, namespace, name), True
@@ -424,7 +425,8 @@ def _finish_update(
     entries = manager_entries.of(new)
     if subresource == "status":
         strategy.prepare_status(new, old, call.context())
-        wrong = version_rules.validate_status(strategy, new, old, call.version)
+        wrong = object_meta.finalizer_errors(new, old)
+        wrong += version_rules.validate_status(strategy, new, old, call.version)
     elif subresource in ("", "scale"):
         strategy.prepare_update(new, old, call.context())
         wrong = object_meta.finalizer_errors(new, old)

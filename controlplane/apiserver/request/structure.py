@@ -41,9 +41,9 @@ def accept(
 ) -> list[str]:
     """Bring `obj` into the form that is stored; the warnings that its author should get.
 
-    `check` knows the kind's structure, or that of a subresource's body where it differs; of a
-    `partial` object, such as a configuration to apply, required fields may be missing. Raises
-    Undecodable or errors.Invalid.
+    `check` knows the kind's structure, or that of a subresource's body where it differs. A
+    `partial` object is a configuration to apply: required fields may be missing, and unknown ones
+    that its own check lets pass are pruned with a warning. Raises Undecodable or errors.Invalid.
     """
     findings = check(obj)
     if not (findings.errors or findings.unknown or findings.dropped or duplicates):
@@ -54,7 +54,7 @@ def accept(
         raise Undecodable(kind, first.message if is_whole else str(first))
     wrong = schema.unknown_field_texts(findings)
     wrong += duplicates
-    if wrong and validation == STRICT:
+    if validation == STRICT and (duplicates if partial else wrong):
         raise Undecodable(kind, strict_json.strict_error(findings.unknown, list(duplicates)))
     if findings.errors and not partial:
         raise errors.Invalid(kind=kind, name=meta.name(obj), errors=findings.errors)

@@ -20,13 +20,13 @@ from podling.controlplane.apiserver.resources.structure import BuiltInStructure
 from podling.controlplane.apiserver.strategies import StrategyConfig, build_strategies
 from podling.controlplane.apiserver.strategies.core.events import validate_new_event
 from podling.controlplane.apiserver.strategies.generic import GenericStrategy
-from podling.controlplane.apiserver.strategies.strategy import Strategy
+from podling.controlplane.apiserver.strategies.strategy import STATUS_METADATA, Strategy
 from podling.controlplane.apiserver.tables.columns import CREATED_AT, Printer
 from podling.controlplane.apiserver.tables.printers import PRINTERS
 from podling.kube import kinds, schema, schema_table
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
-from podling.kube.patches.field_sets import field_set
+from podling.kube.patches.field_sets import FieldSet, field_set
 from podling.kube.patches.granular import Schema
 
 CONNECT_VERBS = ("create", "get")
@@ -51,8 +51,6 @@ SERVED = frozenset(
     }
 )  # fmt: skip
 """Subresources that are built; the others answer that they are not."""
-RESET = {"": field_set("status"), "status": field_set("spec")}
-"""Of kinds that have a status."""
 VERSION_RULES: Mapping[str, VersionRules] = {"events.k8s.io/v1 Event": validate_new_event}
 RETURN_DELETED_OBJECTS = frozenset({kinds.POD, kinds.SERVICE, kinds.SERVICE_ACCOUNT})
 
@@ -108,6 +106,7 @@ def _resource(
         for part, (api_version, body, verbs) in row.get("subresources", {}).items()
     ]
     subresources = {part.name: part for part in (*parts, *CONNECTIONS.get(name, ()))}
+    strategy = strategies.get(kind) or GenericStrategy(kind, has_status="status" in subresources)
     return Resource(
         kind=kind,
         names=Names(
@@ -117,11 +116,17 @@ def _resource(
         storage_prefix=f"/registry/{naming.STORAGE_PREFIXES.get(name, kind.plural)}/",
         structure=BuiltInStructure(kind),
         schema=Schema(schema.type_of(kind), schema_table.find),
-        strategy=strategies.get(kind) or GenericStrategy(kind, has_status="status" in subresources),
+        strategy=strategy,
         printer=PRINTERS.get(kind, CREATED_AT),
         subresources=dict(sorted(subresources.items())),
-        reset=RESET if "status" in subresources else {},
+        reset=_reset(strategy) if "status" in subresources else {},
         selectable=selectable_fields.of(kind),
         returns_deleted_object=kind in RETURN_DELETED_OBJECTS,
         warning=inactive.warning(kind),
     )
+
+
+def _reset(strategy: Strategy) -> Mapping[str, FieldSet]:
+    """Of a kind that has a status."""
+    kept = (f"metadata.{name}" for name in STATUS_METADATA if name not in strategy.status_metadata)
+    return {"": field_set("status"), "status": field_set("spec", *kept)}

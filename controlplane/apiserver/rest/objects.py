@@ -216,6 +216,7 @@ class RestObjects:
         await self._access.authorize(routes.attributes(call.user, creation))
         first = await self._heavy.run(call.weight, change, None)
         object_meta.check_no_uid(request.kind, first)
+        first["metadata"].pop("resourceVersion", None)  # there is no state to compare it with
         try:
             created = await self._registry.create(*where, first, call)
         except errors.AlreadyExists:  # A concurrent request has created it.

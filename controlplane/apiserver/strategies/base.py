@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, ClassVar
 
-from podling.controlplane.apiserver.strategies.strategy import Part, WriteContext
+from podling.controlplane.apiserver.strategies.strategy import STATUS_METADATA, Part, WriteContext
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
-    validate_annotations,
     validate_metadata,
 )
+from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
@@ -30,9 +30,7 @@ class BaseStrategy:
     new_status: ClassVar[Object] = {}
     """The status of a new object, where there is one. No later status lacks these fields, which
     typed clients require."""
-    status_metadata: ClassVar[tuple[str, ...]] = ("annotations",)
-    """What of the metadata a write to `/status` may change: some controllers note there what they
-    did."""
+    status_metadata: tuple[str, ...] = STATUS_METADATA
     has_generation: bool = False
     """metadata.generation counts the changes of `generation_of`."""
 
@@ -56,7 +54,9 @@ class BaseStrategy:
         self.default(old)
         if self.has_status:
             restore(new, old, "status")
-        changed = self.has_generation and self.generation_of(new) != self.generation_of(old)
+        changed = self.has_generation and not strict_json.equal(
+            self.generation_of(new), self.generation_of(old)
+        )
         self._set_generation(new, meta.generation(old) + changed)
 
     def generation_of(self, obj: Object) -> Any:
@@ -87,7 +87,10 @@ class BaseStrategy:
             new["status"] = status
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        return validate_annotations(meta.annotations(new), "metadata.annotations")
+        after, before = meta.metadata(new), meta.metadata(old)
+        if all(after.get(field) == before.get(field) for field in self.status_metadata):
+            return []
+        return new_errors(lambda obj: validate_metadata(obj, self.kind, self.name_errors), new, old)
 
     def prepare_delete(self, obj: Object, context: WriteContext) -> None:
         """Nothing but its finalizers holds it."""

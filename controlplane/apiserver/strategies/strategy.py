@@ -29,6 +29,9 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
+STATUS_METADATA = ("annotations", "labels", "finalizers", "ownerReferences")
+"""What of the metadata most kinds let a controller write through `/status`."""
+
 
 class WriteContext(Struct, frozen=True):
     """What a strategy may know of the request besides the objects."""
@@ -61,6 +64,10 @@ class Strategy(Protocol):
     @property
     def allow_create_on_update(self) -> bool:
         """A PUT to a name that does not exist creates the object."""
+
+    @property
+    def status_metadata(self) -> tuple[str, ...]:
+        """Which of `STATUS_METADATA` a write to `/status` may change."""
 
     @property
     def parts(self) -> Mapping[str, Part]:

@@ -38,6 +38,9 @@ class CustomResourceStrategy(BaseStrategy):
         super().prepare_create(obj, context)
         if self.has_status:
             del obj["status"]
+            status = self._schema.node.child("status")
+            if status is not None and status.default is not None:
+                self.default(obj)  # as every reader will see it
 
     def generation_of(self, obj: Object) -> Any:
         """Everything but the metadata; the status is as it was where it has a path of its own."""

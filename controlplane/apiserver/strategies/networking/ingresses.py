@@ -125,7 +125,6 @@ class IngressStrategy(DeclaredStrategy):
     has_status = True
     has_generation = True
     new_status: ClassVar[Object] = {"loadBalancer": {}}
-    status_metadata = ("annotations", "labels", "finalizers", "ownerReferences")
     rules = (
         under(
             "spec",

@@ -51,6 +51,7 @@ def _bare(spec: Object, path: str) -> list[FieldError]:
 class PodStrategy(BaseStrategy):
     has_status = True
     has_generation = True
+    status_metadata = ("annotations", "labels", "finalizers")
     parts = POD_PARTS
 
     def default(self, obj: Object) -> None:

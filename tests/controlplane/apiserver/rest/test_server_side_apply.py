@@ -36,6 +36,10 @@ async def test_what_is_not_there_is_made_and_the_same_again_changes_nothing(api:
     assert (again.status, again.json) == (200, first.json)
 
 
+async def test_a_manifest_with_the_resource_version_of_another_cluster_creates(api: Api) -> None:
+    assert (await api.apply(URL, config_map("a", resourceVersion="123456"))).status == 201
+
+
 async def test_managers_share_an_object_and_what_one_leaves_out_goes(api: Api) -> None:
     await apply(api, "me", {"a": "1", "b": "1"})
     both = await apply(api, "you", {"c": "1"})

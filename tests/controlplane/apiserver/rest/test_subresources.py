@@ -227,3 +227,52 @@ async def test_a_write_of_the_status_ignores_the_spec(api: Api, kind: Kind) -> N
     for spec in (None, dict.fromkeys(made.get("spec", ()))):
         reply = await api.patch(path, {"spec": spec})
         assert (reply.status, reply.json.get("spec")) == (200, made.get("spec")), reply.body
+
+
+STATUS_METADATA = {
+    "annotations": {"a": "b"},
+    "labels": {"a": "b"},
+    "finalizers": ["example.com/a"],
+    "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": "a", "uid": "1"}],
+}
+
+
+@pytest.mark.parametrize(
+    ("kind", "ignored"),
+    [
+        (kinds.SERVICE, set()),
+        (kinds.STATEFUL_SET, set()),
+        (kinds.POD, {"ownerReferences"}),
+        (kinds.DEPLOYMENT, {"labels"}),
+        (kinds.VOLUME_ATTACHMENT, set(STATUS_METADATA)),
+    ],
+)
+async def test_a_write_of_the_status_changes_metadata_and_owns_just_that(
+    api: Api, kind: Kind, ignored: set[str]
+) -> None:
+    """The cloud controller manager adds its finalizer to a Service in this way."""
+    namespace = "default" if kind.namespaced else ""
+    name = (await api.create(kind.path(namespace), smallest(kind)))["metadata"]["name"]
+    reply = await api.patch(f"{kind.path(namespace, name)}/status", {"metadata": STATUS_METADATA})
+    metadata, written = reply.json["metadata"], STATUS_METADATA.keys() - ignored
+    assert {key for key, value in STATUS_METADATA.items() if metadata.get(key) == value} == written
+    assert written == {
+        element.removeprefix("f:")
+        for entry in metadata.get("managedFields", ())
+        if entry.get("subresource") == "status"
+        for element in entry["fieldsV1"]["f:metadata"]
+    }
+
+
+@pytest.mark.parametrize(
+    "metadata", [{"labels": {"a": "-"}}, {"finalizers": ["example.com/a", "example.com/late"]}]
+)
+async def test_the_status_is_no_way_around_the_rules_for_metadata(
+    api: Api, metadata: Object
+) -> None:
+    claim = smallest(kinds.PERSISTENT_VOLUME_CLAIM)
+    claim["metadata"]["finalizers"] = ["example.com/a"]
+    await api.create(kinds.PERSISTENT_VOLUME_CLAIM.path("default"), claim)
+    path = kinds.PERSISTENT_VOLUME_CLAIM.path("default", claim["metadata"]["name"])
+    await api.delete(path)
+    assert (await api.patch(f"{path}/status", {"metadata": metadata})).status == 422
