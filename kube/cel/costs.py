@@ -49,7 +49,9 @@ class _Estimator:
     def __init__(self, checked: CheckedExpr, variables: Mapping[str, Declared]) -> None:
         self._types = checked.type_map
         self._references = checked.reference_map
-        self._places = find_places(checked, variables)
+        # Upstream takes the first step of every path for `self`, and rules in use count on it:
+        # else `type(self) == int` and `self.split('.').all(...)` would have no bound.
+        self._places = find_places(checked, variables, start=variables.get("self"))
         self._sizes: dict[int, Estimate] = {}
         self._items: dict[int, Items] = {}
         self._locals: dict[str, list[Local]] = {}

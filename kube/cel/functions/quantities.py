@@ -53,7 +53,7 @@ def _whole(units: int) -> Quantity:
 FUNCTIONS = (
     Function("quantity", ("string",), _Q, _parse),
     Function("isQuantity", ("string",), "bool", _is_quantity),
-    method(_Q, "sign", (), "int", lambda quantity: _compare(quantity, Quantity(0))),
+    Function("sign", (_Q,), "int", lambda quantity: _compare(quantity, Quantity(0))),
     method(_Q, "isInteger", (), "bool", _is_integer),
     method(_Q, "asInteger", (), "int", _as_integer),
     method(_Q, "asApproximateFloat", (), "double", float),

@@ -131,3 +131,24 @@ def test_a_cost_counts_once_for_every_place_of_the_rule() -> None:
     first = wrong({"type": "object", "properties": {"a": listed}})[0]
     assert "estimated rule cost exceeds budget" in first
     assert wrong({"type": "object", "properties": {"a": {**listed, "maxItems": 10}}}) == []
+
+
+NAME = {"type": "string", "maxLength": 253}
+NAMES = {"type": "array", "maxItems": 16, "items": NAME}
+OWNER = {"type": "object", "properties": {"name": NAME, "names": NAMES}}
+
+
+@pytest.mark.parametrize(
+    ("of", "rule"),
+    [
+        ({"x-kubernetes-int-or-string": True}, "type(self) == int ? self > 0 : self != '0%'"),
+        (NAME, "self.split('.').all(label, label.matches('^[a-z]+$'))"),
+        (NAME, "self.split('/')[0].matches('^[a-z]+$')"),
+        (NAMES, "self.filter(name, name != '').all(name, name.contains('.'))"),
+        (OWNER, "!oldSelf.hasValue() || oldSelf.value().names.all(name, name in self.names)"),
+        (OWNER, "oldSelf.?name.orValue('') == '' || sign(quantity(self.name)) > 0"),
+    ],
+)
+def test_what_is_no_part_of_self_counts_as_large_as_self(of: dict[str, Any], rule: str) -> None:
+    optional = {"optionalOldSelf": True} if "oldSelf" in rule else {}
+    assert wrong(spec(of, rule=rule, **optional)) == []
