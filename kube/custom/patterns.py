@@ -21,6 +21,7 @@ _GO_TEXTS = {
     "invalid repetition size": "invalid repeat count",
     "invalid named capture group": "invalid named capture",
     "no argument for repetition operator": "missing argument to repetition operator",
+    "pattern too large - compile failed": "expression too large",
 }
 """What Go calls the same mistakes."""
 
@@ -34,21 +35,23 @@ def matcher(pattern: str) -> Callable[[str], object]:
     """A function that is truthy for texts in which the pattern occurs. Raises PatternError."""
     # A set of one pattern answers yes or no in a tenth of the time that a match object takes.
     patterns = re2.Set.SearchSet(_OPTIONS)
+    match: Callable[[str], object] = patterns.Match
     try:
         patterns.Add(pattern)
+        patterns.Compile()
     except re2.error:
-        raise PatternError(_why(pattern)) from None
-    patterns.Compile()
-    match: Callable[[str], object] = patterns.Match
+        # A single pattern says what is wrong, and may be larger than a set.
+        match = _searcher(pattern)
     return match
 
 
-def _why(pattern: str) -> str:
+def _searcher(pattern: str) -> Callable[[str], object]:
     try:
-        re2.compile(pattern, _OPTIONS)
+        search: Callable[[str], object] = re2.compile(pattern, _OPTIONS).search
     except re2.error as error:
         found = error.args[0]
         text = found.decode(errors="replace") if isinstance(found, bytes) else str(found)
         what, _, where = text.partition(": ")
-        return f"error parsing regexp: {_GO_TEXTS.get(what, what)}: `{where}`"
-    return f"error parsing regexp: expression too large: `{pattern}`"
+        why = f"error parsing regexp: {_GO_TEXTS.get(what, what)}: `{where or pattern}`"
+        raise PatternError(why) from None
+    return search
