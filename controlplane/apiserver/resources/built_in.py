@@ -52,7 +52,15 @@ SERVED = frozenset(
 )  # fmt: skip
 """Subresources that are built; the others answer that they are not."""
 VERSION_RULES: Mapping[str, VersionRules] = {"events.k8s.io/v1 Event": validate_new_event}
-RETURN_DELETED_OBJECTS = frozenset({kinds.POD, kinds.SERVICE, kinds.SERVICE_ACCOUNT})
+RETURN_DELETED_OBJECTS = frozenset(
+    {
+        kinds.CSI_DRIVER, kinds.CSI_NODE, kinds.DEVICE_CLASS, kinds.DEVICE_TAINT_RULE,
+        kinds.PERSISTENT_VOLUME, kinds.PERSISTENT_VOLUME_CLAIM, kinds.POD, kinds.POD_TEMPLATE,
+        kinds.RESOURCE_CLAIM, kinds.RESOURCE_CLAIM_TEMPLATE, kinds.RESOURCE_QUOTA,
+        kinds.RESOURCE_SLICE, kinds.SERVICE, kinds.SERVICE_ACCOUNT, kinds.STORAGE_CLASS,
+        kinds.VOLUME_ATTACHMENT, kinds.VOLUME_ATTRIBUTES_CLASS,
+    }
+)  # fmt: skip
 
 
 def built_in(config: StrategyConfig) -> list[Resource]:

@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from podling.controlplane.apiserver.storage.interface import Unavailable, WriteResult
+from podling.kube import kinds
 from podling.kube.kinds import JOB
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
@@ -215,3 +216,12 @@ async def test_a_collection_that_fails_halfway_says_so(api: Api) -> None:
     again = await api.delete(CONFIG_MAPS)
     assert again.status == 200
     assert (await api.get(CONFIG_MAPS)).json["items"] == []
+
+
+async def test_a_deletion_is_answered_with_the_type_that_clients_expect(api: Api) -> None:
+    """The Python client fails on a Status where it wants a StorageClass."""
+    for kind in (kinds.STORAGE_CLASS, kinds.CSI_DRIVER, kinds.RESOURCE_QUOTA, kinds.SECRET):
+        namespace = "default" if kind.namespaced else ""
+        created = await api.create(kind.path(namespace), smallest(kind))
+        reply = await api.delete(kind.path(namespace, created["metadata"]["name"]))
+        assert reply.json["kind"] == ("Status" if kind == kinds.SECRET else kind.kind)
