@@ -369,7 +369,10 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         name = request.image.image
         if name in self.absent_images:
             return cri.ImageStatusResponse()
-        return cri.ImageStatusResponse(image=cri.Image(id=name, repo_tags=[name], size=1))
+        nobody = cri.Int64Value(value=65534)  # So that pods with runAsNonRoot run.
+        return cri.ImageStatusResponse(
+            image=cri.Image(id=name, repo_tags=[name], size=1, uid=nobody)
+        )
 
     async def PullImage(
         self, request: cri.PullImageRequest, context: Context

@@ -10,6 +10,7 @@ from podling.node.kubelet.planning import pod_spec, sysctls
 
 APPARMOR = "container.apparmor.security.beta.kubernetes.io/"
 """With a container's name, the annotation that preceded the field `appArmorProfile`."""
+USER_ID_MAX = 2**31 - 1
 
 
 def effective(pod: Object, spec: Object) -> Object:
@@ -92,8 +93,11 @@ def breaks_non_root(pod: Object, spec: Object, image: cri.Image) -> str:
             f"container has runAsNonRoot and image has non-numeric user ({image.username}), "
             f"cannot verify user is non-root {where}"
         )
-    if image.HasField("uid") and image.uid.value == 0:
+    uid = image.uid.value  # 0 also if it is left out, as containerd does without a USER.
+    if uid == 0:
         return f"container has runAsNonRoot and image will run as root {where}"
+    if not 0 < uid <= USER_ID_MAX:  # Cut to 32 bits, it may be root's.
+        return f"container has runAsNonRoot and image has an invalid user id ({uid}) {where}"
     return ""
 
 
