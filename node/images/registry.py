@@ -1,6 +1,5 @@
 """A client of the OCI distribution API: what `docker pull` says to a registry."""
 
-import ipaddress
 import re
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
@@ -12,10 +11,8 @@ from yarl import URL
 from podling.node.images import descriptors
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.logins import Credentials
-from podling.node.images.references import DEFAULT_REGISTRY, Reference
-
-HOSTS: Final = {DEFAULT_REGISTRY: "registry-1.docker.io"}
-"""Registries that live at another address than their name."""
+from podling.node.images.references import Reference
+from podling.node.images.registry_settings import Endpoint, is_local
 
 MANIFEST_LIMIT: Final = 4 * 1024 * 1024
 """Bytes; what registries accept at most."""
@@ -23,6 +20,11 @@ BLOCK: Final = 1024 * 1024
 
 _CHALLENGE = re.compile(r'(\w+)="([^"]*)"')
 _ACCEPT = ", ".join(sorted(descriptors.MANIFESTS | descriptors.INDEXES))
+_NO_CONNECTION = (
+    aiohttp.ClientConnectorError,
+    aiohttp.ConnectionTimeoutError,
+    aiohttp.ClientHttpProxyError,
+)
 
 
 class RegistryError(Exception):
@@ -34,23 +36,30 @@ class ImageNotFound(RegistryError):
 
 
 class RegistryUnreachable(RegistryError):
-    """The registry does not answer."""
+    """The registry has no address or takes no connection, or a proxy refuses the way there."""
 
 
 class Registry:
     """One repository of a registry, for one user."""
 
     def __init__(
-        self, session: aiohttp.ClientSession, reference: Reference, credentials: Credentials
+        self,
+        session: aiohttp.ClientSession,
+        endpoint: Endpoint,
+        reference: Reference,
+        credentials: Credentials,
     ) -> None:
+        """A mirror is not given the `credentials`, which are for another host."""
         self._session = session
         self._reference = reference
-        self._credentials = credentials
-        token = credentials.registry_token
+        self._credentials = Credentials() if endpoint.is_mirror else credentials
+        token = self._credentials.registry_token
         self._authorization = f"Bearer {token}" if token else ""
-        host = HOSTS.get(reference.registry, reference.registry)
-        scheme = "http" if is_local(host) else "https"
-        self._url = URL(f"{scheme}://{host}/v2/{reference.repository}/")
+        self._url = URL(endpoint.url)
+        self._insecure = endpoint.insecure
+        # As containerd tells a mirror of several registries which one is meant.
+        self._query = {"ns": reference.registry} if endpoint.is_mirror else {}
+        self._answered = False
 
     async def manifest(self, wanted: str) -> tuple[Descriptor, bytes]:
         """A manifest or an index by tag or digest. Raises RegistryError."""
@@ -85,11 +94,11 @@ class Registry:
     async def _get(
         self, path: str, headers: Mapping[str, str]
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        url = self._url.join(URL(path, encoded=True))
         try:
             for attempt in range(2):
                 own = {"Authorization": self._authorization} if self._authorization else {}
-                async with self._session.get(url, headers={**headers, **own}) as response:
+                async with await self._request(path, {**headers, **own}) as response:
+                    self._answered = True
                     if response.status == 401 and attempt == 0:
                         challenge = response.headers.get("WWW-Authenticate", "")
                         self._authorization = await self._authorize(challenge)
@@ -99,9 +108,23 @@ class Registry:
                     return
         except (aiohttp.ClientError, TimeoutError) as error:
             reason = str(error) or type(error).__name__
-            raise RegistryUnreachable(
+            # A failed handshake is an answer, too.
+            silent = isinstance(error, _NO_CONNECTION) and not isinstance(
+                error, aiohttp.ClientSSLError
+            )
+            raise (RegistryUnreachable if silent and not self._answered else RegistryError)(
                 f'failed to resolve reference "{self._reference}": failed to do request: {reason}'
             ) from None
+
+    async def _request(self, path: str, headers: Mapping[str, str]) -> aiohttp.ClientResponse:
+        url = self._url.join(URL(path, encoded=True)).with_query(self._query)
+        try:
+            return await self._session.get(url, headers=headers, ssl=not self._insecure)
+        except _NO_CONNECTION:
+            if self._answered or not self._insecure or url.scheme == "http":
+                raise
+        self._url = self._url.with_scheme("http")
+        return await self._request(path, headers)
 
     def _check(self, response: aiohttp.ClientResponse) -> None:
         if response.status == 200:
@@ -131,19 +154,15 @@ class Registry:
         realm = URL(fields.pop("realm"))
         fields.setdefault("scope", f"repository:{self._reference.repository}:pull")
         headers = {}
-        # A password goes nowhere in the clear.
-        if self._credentials.basic and (realm.scheme == "https" or is_local(realm.authority)):
+        # A password goes nowhere in the clear, unless the registry is known to be insecure.
+        safe = realm.scheme == "https" or is_local(realm.authority)
+        if self._credentials.basic and (safe or self._insecure):
             headers["Authorization"] = self._credentials.basic
-        async with self._session.get(realm.update_query(fields), headers=headers) as response:
+        url = realm.update_query(fields)
+        async with self._session.get(url, headers=headers, ssl=not self._insecure) as response:
             self._check(response)
-            answer = await response.json(content_type=None)
+            try:
+                answer = descriptors.read_json(await response.read())
+            except InvalidImage as error:
+                raise RegistryError(f"the token for {self._reference} is {error}") from None
         return f"Bearer {answer.get('token') or answer.get('access_token')}"
-
-
-def is_local(host: str) -> bool:
-    """Whether `host`, with or without port, is this machine: there, engines speak plain HTTP."""
-    name = URL(f"//{host}").host or ""
-    try:
-        return ipaddress.ip_address(name).is_loopback
-    except ValueError:
-        return name == "localhost"

@@ -10,7 +10,7 @@ from click.core import ParameterSource
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.lazy_group import load_command
-from podling.cli.options import directory
+from podling.cli.options import directory, registries
 from podling.launcher.cluster_file import HOLLOW_NODES_MAX, Cluster
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.layout import Layout
@@ -87,6 +87,7 @@ def local_cluster(layout: Layout) -> LocalCluster:
     type=click.Path(exists=True, file_okay=False, resolve_path=True),
     help="A folder that every machine mounts, for the StorageClass podling-shared.",
 )
+@registries
 @click.option("--restore", type=FILE, help="Begin with the content of a `podling backup`.")
 @click.option(
     "--new-keys", is_flag=True, help="With --restore: invalidate all earlier credentials."

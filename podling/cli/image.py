@@ -16,6 +16,7 @@ import click
 
 from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
+from podling.launcher import cluster_file
 from podling.launcher.errors import LauncherError
 from podling.launcher.images import ImageTable
 from podling.launcher.layout import Layout
@@ -26,6 +27,7 @@ from podling.node.images.logins import Credentials
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference, Reference
 from podling.node.images.registry import RegistryError
+from podling.node.images.registry_settings import RegistrySettings
 
 SCANNERS = {"trivy": ("rootfs", "{}"), "grype": ("dir:{}",)}
 """With the arguments that make each scan the root file system at `{}`."""
@@ -45,10 +47,13 @@ def image() -> None:
 @click.argument("name")
 @click.pass_obj
 def pull(layout: Layout, name: str) -> None:
-    """Fetch image NAME from its registry, with the login of `docker login` if there is one."""
+    """Fetch image NAME from its registry, with the login of `docker login` if there is one.
+
+    The cluster's mirrors and insecure registries apply.
+    """
     with _reported():
         layout.create()
-        pulled = asyncio.run(_pull(ImageStore(layout.image_store), references.parse(name)))
+        pulled = asyncio.run(_pull(layout, references.parse(name)))
     click.echo(f"{references.familiar(references.parse(name))}\t{pulled.manifest.digest}")
 
 
@@ -148,9 +153,12 @@ def list_images(layout: Layout) -> None:
         click.echo("\t".join(row).rstrip())
 
 
-async def _pull(store: ImageStore, reference: Reference) -> Image:
+async def _pull(layout: Layout, reference: Reference) -> Image:
+    settings = RegistrySettings()
+    if layout.cluster_file.exists():
+        settings = cluster_file.load(layout.cluster_file).registries
     with ThreadPoolExecutor(1) as executor:
-        puller = Puller(store, executor)
+        puller = Puller(ImageStore(layout.image_store), executor, settings)
         *others, last = _logins(reference) or [Credentials()]
         for credentials in others:
             with contextlib.suppress(RegistryError):

@@ -6,10 +6,11 @@ from pathlib import Path
 
 import click
 
-from podling.cli.options import directory
+from podling.cli.options import directory, registries
 from podling.launcher.layout import Layout
 from podling.launcher.runtime import runtime_process
 from podling.launcher.runtime.runtime_process import RuntimeOptions
+from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.shim import read_only_python
 
 
@@ -37,12 +38,7 @@ def pod_cidr(text: str) -> IPv4Network:
     help="Pod addresses, until a kubelet names others. Outside 127.0.0.0/8, pods get network "
     "namespaces; that needs root and takes the whole /16 around the range.",
 )
-@click.option(
-    "--registry-mirror",
-    metavar="HOST[:PORT]",
-    default="",
-    help="Pull every image from this registry, without credentials.",
-)
+@registries
 @click.option(
     "--nri-socket",
     type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
@@ -54,6 +50,7 @@ def runtime(
     listen: str | None,
     pod_cidr: IPv4Network,
     registry_mirror: str,
+    insecure_registry: str,
     nri_socket: Path | None,
 ) -> None:
     """Serve CRI without a cluster, for crictl or a kubelet.
@@ -64,5 +61,6 @@ def runtime(
     read_only_python.execute(sys.orig_argv[1:])
     state = layout.root / "runtime"
     socket = Path(listen.removeprefix("unix://")).absolute() if listen else state / "cri.sock"
-    options = RuntimeOptions(layout, state, socket, pod_cidr, registry_mirror, nri_socket)
+    settings = RegistrySettings.parse(registry_mirror, insecure_registry)
+    options = RuntimeOptions(layout, state, socket, pod_cidr, settings, nri_socket)
     sys.exit(runtime_process.run(options))

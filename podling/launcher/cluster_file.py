@@ -17,6 +17,7 @@ from podling.kube.objects import names
 from podling.launcher.errors import LauncherError
 from podling.launcher.private_files import write_private
 from podling.launcher.timings import PROFILES
+from podling.node.images.registry_settings import RegistrySettings
 
 VERSION = 1
 SHIM_SUFFIX = "-shim"
@@ -127,6 +128,9 @@ class Cluster:
     """URLs, with commas between them, of an etcd that takes the place of the replicas' stores."""
     load_balancer_pool: str = ""
     """Addresses of the machines' network for Services of type LoadBalancer."""
+    registry_mirror: str = ""
+    insecure_registry: str = ""
+    """Both as `RegistrySettings.parse` takes them."""
     established: bool = False
     """Whether all was Ready once. From then on each replica has a log, and an empty data directory
     is a loss, which must not take part under the old name."""
@@ -182,6 +186,10 @@ class Cluster:
             *(node.name for node in self.nodes),
             *([HOLLOW_NODES] if self.hollow_nodes else []),
         )
+
+    @property
+    def registries(self) -> RegistrySettings:
+        return RegistrySettings.parse(self.registry_mirror, self.insecure_registry)
 
     @property
     def hollow_node_names(self) -> tuple[str, ...]:
@@ -270,6 +278,7 @@ def _check(cluster: Cluster) -> None:
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
     selection.enabled(cluster.controllers)
+    RegistrySettings.parse(cluster.registry_mirror, cluster.insecure_registry)
     if cluster.max_pods < 1:
         raise ValueError(f"max_pods cannot be {cluster.max_pods}")
     if cluster.timings not in PROFILES:

@@ -47,6 +47,9 @@ class ClusterSpec:
     etcd_cafile: Path | None = None
     etcd_certfile: Path | None = None
     etcd_keyfile: Path | None = None
+    registry_mirror: str | None = None
+    insecure_registry: str | None = None
+    """Both as `RegistrySettings.parse` takes them; they also change a cluster that exists."""
 
     def __post_init__(self) -> None:
         try:

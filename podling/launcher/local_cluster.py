@@ -233,6 +233,10 @@ class LocalCluster:
         if spec.controllers is not None and spec.controllers != cluster.controllers:
             self.stop([replica.name for replica in cluster.replicas])
             changed = dataclasses.replace(changed, controllers=spec.controllers)
+        for field in ("registry_mirror", "insecure_registry"):
+            if (value := getattr(spec, field)) not in (None, getattr(cluster, field)):
+                self.stop([node.name for node in cluster.nodes])
+                changed = dataclasses.replace(changed, **{field: value})
         if changed is not cluster:
             cluster_file.save(changed, self.layout.cluster_file)
         return changed

@@ -1,6 +1,7 @@
 """Images with files of their own, as pods of a cluster."""
 
 import os
+import ssl
 from functools import partial
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 from tests.node.images import made_images
 from tests.node.images.registry import serving
+from tests.node.kubelet import certificates
 
 pytestmark = [
     pytest.mark.e2e,
@@ -34,6 +36,28 @@ async def test_a_deployment_runs_an_image_from_a_registry(podling: Shell) -> Non
     assert "from the image" in podling("kubectl", "exec", "deploy/shop", "--", "cat", "/etc/motd")
     events = partial(podling, "kubectl", "get", "events")
     eventually(lambda: "Successfully pulled image" in events(), 60, events)
+
+
+@pytest.mark.slow
+async def test_a_cluster_keeps_its_mirror_and_trusts_a_private_authority(
+    podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made, tls = certificates.make(tmp_path), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(made.server.certificate, made.server.key)
+    monkeypatch.setenv("SSL_CERT_FILE", str(made.authority))
+    shop = made_images.image([made_images.programs("sh")], Cmd=["sh", "-c", "echo $((6 * 7))"])
+    assert "is not HOST[:PORT]" in podling("up", "--insecure-registry=a/b", fails=True)
+    async with serving(tls) as mirror:
+        for name in ("library/shop:1", "library/cart:1"):
+            mirror.push(name, shop)
+        await podling.beside("up", "--replicas=1", "--nodes=1")
+        await podling.beside("up", f"--registry-mirror=https://{mirror.address}")
+        await podling.beside("up")
+        await podling.beside("kubectl", "run", "sum", "--image=shop:1", "--restart=Never")
+        done = "--for=jsonpath={.status.phase}=Succeeded"
+        await podling.beside("kubectl", "wait", "pod/sum", done, "--timeout=60s")
+        assert shop.digest in await podling.beside("image", "pull", "cart:1")
+    assert podling("kubectl", "logs", "sum") == "42\n"
 
 
 @pytest.mark.slow

@@ -30,6 +30,8 @@ CANNOT_PASS = {
     # It names the digest of an image on gcr.io, which no image made here can have.
     "public image with digest should be pulled and removed [Conformance]",
 }
+PASSING = 127
+"""critest skips what it finds unsupported, so that none failed says too little."""
 
 
 @pytest.fixture
@@ -158,7 +160,11 @@ def test_critest(folder: Path) -> None:
     outcomes = Counter((each["State"], each.get("Failure", {}).get("Message")) for each in specs)
     sys.stdout.writelines(f"{count} {outcome}\n" for outcome, count in outcomes.items())
     failed = {each["LeafNodeText"] for each in specs if each["State"] not in ("passed", "skipped")}
-    assert failed == CANNOT_PASS
+    if "CRITEST_FOCUS" in os.environ:
+        assert failed <= CANNOT_PASS
+    else:
+        assert failed == CANNOT_PASS
+        assert outcomes["passed", None] >= PASSING
 
 
 async def run_critest(critest: str, folder: str) -> None:
@@ -167,7 +173,7 @@ async def run_critest(critest: str, folder: str) -> None:
             registry.push(name, made)
         served = await asyncio.create_subprocess_exec(
             PODLING, "--dir", folder, "runtime", "--pod-cidr=10.88.64.0/24",
-            f"--registry-mirror={registry.address}", f"--nri-socket={folder}/nri.sock",
+            f"--registry-mirror=*={registry.address}", f"--nri-socket={folder}/nri.sock",
         )  # fmt: skip
         try:
             endpoint = f"unix://{folder}/runtime/cri.sock"

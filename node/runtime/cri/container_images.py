@@ -4,7 +4,7 @@
 | --- | --- |
 | in the store, and the level is not `process` | sees the image's files, and runs what it says |
 | mapped by `podling image map` | runs that program of the node |
-| `pause`, or `busybox` or `python` without a tag; no mirror | runs programs of the node, at once |
+| `pause`, `busybox` or `python` without a tag; no mirror of `*` | runs programs of the node |
 | an official image, and the node is not root | the same: those images change users as they start |
 | any other, and the level is not `process` | makes the kubelet pull it |
 
@@ -168,9 +168,10 @@ class ContainerImages:
         if not self._has_roots(level) or self._programs.mapped(name):
             return False
         official = self._programs.official(name)
-        if official is None or self._puller.mirror:
+        if official is None:
             return True
-        return os.getuid() == 0 and official.name != "pause" and name not in ("busybox", "python")
+        at_once = official.name == "pause" or name in ("busybox", "python")
+        return os.getuid() == 0 and (not at_once or self._puller.settings.mirrors_all)
 
     def _layers(self, mount: cri.Mount, level: str) -> list[str]:
         """Of an image volume; notes the image's id in `mount`."""

@@ -16,6 +16,7 @@ from podling.aiokit.ids import IdSource
 from podling.aiokit.tasks import TaskSet
 from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
+from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import rpc
 from podling.node.runtime.cri.container_calls import ContainerCalls
@@ -61,8 +62,7 @@ class RuntimeConfig:
     """Image names, with or without tag, to commands of this node with their arguments."""
     environment: Mapping[str, str] = field(default_factory=dict)
     """What every container has, such as `PATH`; its own variables win."""
-    registry_mirror: str = ""
-    """Host and port of a registry from which all images are pulled."""
+    registries: RegistrySettings = field(default_factory=RegistrySettings)
     nri_socket: Path | None = None
     """Where NRI plugins connect; None: there are none."""
     shim_timeout: float = 5.0
@@ -141,7 +141,7 @@ class RuntimeServer:
         images = ContainerImages(
             ImageTable(self._config.images),
             store,
-            Puller(store, remover, mirror=self._config.registry_mirror),
+            Puller(store, remover, self._config.registries),
             self._gives_own_roots,
             {**DEFAULT_ENVIRONMENT, **self._config.environment}["PATH"],
         )

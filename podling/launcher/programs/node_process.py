@@ -59,7 +59,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     network = NodeNetwork(layout, cluster, node, machines)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
-    runtime = _runtime(layout, node, network.pods)
+    runtime = _runtime(layout, cluster, node, network.pods)
     kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines),
         client,
@@ -88,7 +88,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         await transport.close()
 
 
-def _runtime(layout: Layout, node: NodeEntry, network: PodNetwork) -> RuntimeServer:
+def _runtime(
+    layout: Layout, cluster: Cluster, node: NodeEntry, network: PodNetwork
+) -> RuntimeServer:
     return RuntimeServer(
         RuntimeConfig(
             socket_path=layout.socket(f"{node.name}-cri"),
@@ -97,6 +99,7 @@ def _runtime(layout: Layout, node: NodeEntry, network: PodNetwork) -> RuntimeSer
             image_store=layout.image_store,
             images=ImageTable(layout),
             environment={"PATH": _search_path()},
+            registries=cluster.registries,
         ),
         network,
         system_wall_clock,

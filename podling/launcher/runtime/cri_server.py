@@ -39,7 +39,7 @@ async def _serve(options: RuntimeOptions, router: Router | None, shim: int) -> i
         image_store=options.layout.image_store,
         images=ImageTable(options.layout),
         environment={"PATH": os.environ.get("PATH", os.defpath)},
-        registry_mirror=options.registry_mirror,
+        registries=options.registries,
         nri_socket=options.nri_socket,
     )
     cidrs = [str(options.pod_cidr)]

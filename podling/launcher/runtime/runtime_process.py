@@ -17,6 +17,7 @@ from podling.aiokit import logs
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.launcher.layout import Layout
 from podling.launcher.programs.shim_process import node_files
+from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network import shared_router
 from podling.node.network.router import Router
 from podling.node.runtime.shim import leftovers
@@ -36,7 +37,7 @@ class RuntimeOptions:
     state: Path
     socket: Path
     pod_cidr: IPv4Network
-    registry_mirror: str
+    registries: RegistrySettings
     nri_socket: Path | None
 
     def router(self) -> Router | None:

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import json
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -25,6 +26,8 @@ class TestRegistry:
     blobs: dict[str, bytes] = field(default_factory=dict)
     requests: list[str] = field(default_factory=list)
     address: str = ""
+    cuts_off: bool = False
+    """It closes the connection in place of sending a blob."""
 
     def push(self, name: str, made: MadeImage) -> str:
         """Serve an image as `repository:tag`; returns its full reference."""
@@ -73,16 +76,18 @@ class TestRegistry:
         found = self.blobs.get(request.match_info["digest"])
         if found is None:
             raise web.HTTPNotFound
+        if self.cuts_off and request.transport:
+            request.transport.close()
         return web.Response(body=found)
 
 
 @asynccontextmanager
-async def serving() -> AsyncIterator[TestRegistry]:
+async def serving(tls: ssl.SSLContext | None = None) -> AsyncIterator[TestRegistry]:
     """An empty registry at a free port of this machine."""
     served = TestRegistry()
     runner = web.AppRunner(served.application())
     await runner.setup()
-    await web.TCPSite(runner, "127.0.0.1", 0).start()
+    await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls).start()
     host, port = runner.addresses[0]
     served.address = f"{host}:{port}"
     yield served

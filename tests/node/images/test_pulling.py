@@ -1,5 +1,7 @@
 import asyncio
 import glob
+import ssl
+from concurrent.futures import Executor
 from pathlib import Path
 
 import pytest
@@ -9,9 +11,11 @@ from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import ImageStore
 from podling.node.images.logins import Credentials
 from podling.node.images.pulling import Puller
-from podling.node.images.registry import ImageNotFound, RegistryError
+from podling.node.images.registry import ImageNotFound, RegistryError, RegistryUnreachable
+from podling.node.images.registry_settings import RegistrySettings
 from tests.node.images.made_images import image, index, layer
-from tests.node.images.registry import TestRegistry
+from tests.node.images.registry import TestRegistry, serving
+from tests.node.kubelet import certificates
 
 BASE = layer({"etc/os-release": b"ID=test"})
 SHOP = image([BASE, layer({"shop": b"#!/bin/sh"})], Entrypoint=["/shop"], Env=["A=b=c", "D="])
@@ -105,3 +109,53 @@ async def test_pulls_of_one_image_at_once_agree(
     await asyncio.gather(*map(puller.pull, names))
     (found,) = store.images()
     assert sorted(found.names) == sorted(map(str, names))
+
+
+async def test_a_registry_that_has_answered_is_not_out_of_reach(
+    registry: TestRegistry, puller: Puller
+) -> None:
+    registry.cuts_off = True
+    with pytest.raises(RegistryError, match="failed to do request") as caught:
+        await puller.pull(references.parse(registry.push("shop:1", SHOP)))
+    assert not isinstance(caught.value, RegistryUnreachable)
+
+
+async def test_a_registry_is_out_of_reach_behind_a_proxy_that_refuses_or_is_down(
+    registry: TestRegistry, puller: Puller, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("no_proxy", "localhost")
+    for proxy in (registry.address, "127.0.0.1:1"):
+        monkeypatch.setenv("https_proxy", f"http://{proxy}")
+        with pytest.raises(RegistryUnreachable):
+            await puller.pull(references.parse("nginx:1"))
+
+
+async def test_a_mirror_is_asked_first_and_gets_no_password(
+    registry: TestRegistry, store: ImageStore, executor: Executor
+) -> None:
+    registry.user = "ann:secret"
+    name, login = references.parse(registry.push("shop:1", SHOP)), Credentials("ann", "secret")
+    async with serving() as mirror:
+        mirror.push("shop:1", image([BASE]))
+        puller = Puller(store, executor, RegistrySettings.parse(f"*={mirror.address}", ""))
+        assert (await puller.pull(name, login)).manifest.digest != SHOP.digest
+        with pytest.raises(ImageNotFound):  # Not out of reach: the mirror has answered.
+            await puller.pull(references.parse("127.0.0.1:1/gone"))
+        mirror.user = registry.user
+        assert (await puller.pull(name, login)).manifest.digest == SHOP.digest
+
+
+@pytest.mark.parametrize("encrypted", [False, True])
+async def test_plain_http_or_an_unknown_authority_takes_an_insecure_registry(
+    store: ImageStore, executor: Executor, tmp_path: Path, encrypted: bool
+) -> None:
+    pair, tls = certificates.make(tmp_path).server, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pair.certificate, pair.key)
+    async with serving(tls if encrypted else None) as registry:
+        # It leads to this machine, but is no loopback address.
+        registry.address = registry.address.replace("127.0.0.1", "0.0.0.0")
+        name = references.parse(registry.push("shop:1", SHOP))
+        with pytest.raises(RegistryError, match="SSL") as caught:
+            await Puller(store, executor).pull(name)
+        assert not isinstance(caught.value, RegistryUnreachable)
+        await Puller(store, executor, RegistrySettings.parse("", registry.address)).pull(name)
