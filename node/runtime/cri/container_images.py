@@ -134,7 +134,6 @@ class ContainerImages:
             if not record.argv:
                 raise CriError("invalid_argument", "no command specified")
             record.image = _container_image(image, config)
-            _add_volumes(image, config, directory)
             return
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
@@ -187,6 +186,7 @@ class ContainerImages:
 
 
 def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImage:
+    container_process.stop_signal(config, image.config.stop_signal)  # Else it could not be stopped.
     try:
         user = users.find_user(
             image.layers, container_process.user_name(config) or image.config.user
@@ -200,19 +200,8 @@ def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImag
         image.config.working_directory,
         image.config.stop_signal,
         user,
+        image.config.volumes,
     )
-
-
-def _add_volumes(image: Image, config: cri.ContainerConfig, directory: Path) -> None:
-    """What the image declares as a VOLUME is writable also in a read-only root file system."""
-    if not config.linux.security_context.readonly_rootfs:
-        return
-    for number, target in enumerate(image.config.volumes):
-        if not any(Path(target).is_relative_to(mount.container_path) for mount in config.mounts):
-            source = directory / str(number)
-            source.mkdir(parents=True)
-            source.chmod(0o777)
-            config.mounts.add(container_path=target, host_path=str(source))
 
 
 def _unexpired(reasons: dict[str, tuple[float, str]], key: str) -> str:

@@ -1,11 +1,13 @@
 """From a container's configuration to the process that it means. Pure."""
 
+import re
 import signal
 from collections.abc import Mapping
 from pathlib import PurePath
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import isolation, linux_capabilities
+from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.official_images.relocation import Relocation
 from podling.node.runtime.shim.protocol import ExecSpec, ProcessSpec
@@ -128,18 +130,21 @@ def working_folder(record: ContainerRecord, sandbox: SandboxRecord, folder: Pure
 
 
 def stop_signal(config: cri.ContainerConfig, of_image: str = "") -> int:
-    """The kernel's number of the container's stop signal, else of its image's (`SIGQUIT`, `3`)."""
-    if config.stop_signal != cri.RUNTIME_DEFAULT:
-        name = cri.Signal.Name(config.stop_signal)
-    elif of_image.isdecimal():
-        return int(of_image)
+    """The kernel's number of the container's stop signal, else of its image's.
+
+    An image may say `SIGQUIT`, `quit`, `3` or `SIGRTMIN+3`. Raises CriError if that is no signal.
+    """
+    given = cri.Signal.Name(config.stop_signal) if config.stop_signal else of_image or "SIGTERM"
+    name = given.upper().removeprefix("SIG").replace("PLUS", "+").replace("MINUS", "-")
+    if name.isdecimal():
+        number = int(name)
+    elif real_time := re.fullmatch(r"(RTMIN|RTMAX)([+-]\d+)", name):
+        number = signal.Signals[f"SIG{real_time[1]}"] + int(real_time[2])
     else:
-        name = of_image or "SIGTERM"
-    for base in ("SIGRTMIN", "SIGRTMAX"):
-        if name.startswith(base):
-            offset = name.removeprefix(base).replace("PLUS", "+").replace("MINUS", "-")
-            return int(signal.Signals[base]) + int(offset or 0)
-    return int(signal.Signals[name])
+        number = signal.Signals.__members__.get(f"SIG{name}", 0)
+    if not 0 < number <= signal.SIGRTMAX:
+        raise CriError("invalid_argument", f'invalid stop signal "{given}"')
+    return int(number)
 
 
 def identity(record: ContainerRecord) -> cri.LinuxContainerUser | None:

@@ -119,6 +119,7 @@ def root(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> R
         layers=record.image.layers if record.image else (),
         home="" if record.image else HOME,
         read_only=security.readonly_rootfs,
+        writable_paths=record.image.volumes if record.image else (),
         privileged=privileged,
         masked_paths=() if privileged else tuple(security.masked_paths or masked),
         read_only_paths=() if privileged else tuple(security.readonly_paths or read_only),

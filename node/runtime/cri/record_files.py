@@ -165,7 +165,8 @@ def _image(values: Any) -> ContainerImage | None:
     if not values:
         return None
     user = User(**{**values["user"], "groups": tuple(values["user"]["groups"])})
-    return ContainerImage(**{**values, "layers": tuple(values["layers"]), "user": user})
+    layers, volumes = tuple(values["layers"]), tuple(values.get("volumes", ()))
+    return ContainerImage(**{**values, "layers": layers, "user": user, "volumes": volumes})
 
 
 def _same(found: Any, wanted: str) -> str:

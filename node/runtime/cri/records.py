@@ -22,6 +22,8 @@ class ContainerImage:
     working_directory: str
     stop_signal: str
     user: User
+    volumes: tuple[str, ...] = ()
+    """Paths that are writable also in a read-only root file system."""
 
 
 @dataclass(slots=True)

@@ -23,7 +23,7 @@ import struct
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-VERSION = 6
+VERSION = 7
 """Raised with every change that an older side would misread; both sides refuse another's."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
@@ -109,6 +109,8 @@ class Root:
     """It has all of the node's devices, and may write to /sys."""
     masked_paths: tuple[str, ...] = ()
     read_only_paths: tuple[str, ...] = ()
+    writable_paths: tuple[str, ...] = ()
+    """Directories to which `read_only` does not apply."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -54,6 +54,8 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
     kernel_files.mount(layers.root, spec, sandbox)
     linux.pivot_root(layers.root)
+    for path in spec.root.writable_paths if spec.root.read_only else ():
+        _keep_writable(os.path.realpath(path))
     for volume in sorted(volumes, key=lambda each: os.path.realpath(each.bind.target).count("/")):
         _attach(volume)
     for directory in filter(None, (spec.root.home, spec.cwd)):
@@ -115,6 +117,13 @@ def _attach(volume: _Volume) -> None:
     linux.attach_tree(volume.tree, target)
     for path in volume.masked:
         _mask(path)
+
+
+def _keep_writable(path: str) -> None:
+    """As a mount of its own, a directory keeps its files and owners, and nothing is copied."""
+    if path != "/" and not any(mount_plan.is_in(path, each) for each in mount_plan.KERNEL):
+        overlays.make_mount_point(path, is_file=False)
+        linux.bind(path, path)
 
 
 def _mask(path: str) -> None:

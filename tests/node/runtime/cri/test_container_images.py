@@ -1,6 +1,7 @@
 """Containers from images with files of their own, through CRI."""
 
 import os
+import tarfile
 from collections.abc import AsyncIterator
 
 import grpc
@@ -33,7 +34,7 @@ def shop() -> MadeImage:
         Env=["PATH=/bin", "COLOUR=blue"],
         User="web",
         WorkingDir="/srv",
-        StopSignal="SIGINT",
+        StopSignal="int",
     )
 
 
@@ -112,3 +113,29 @@ async def test_the_digest_of_an_index_names_an_image_and_moves_no_tag(
     await pull(node, f"{name}@{digest_of(listed)}")
     assert await found(node, f"{registry.address}/shop@{digest_of(listed)}") is not None
     assert await found(node, name) is None
+
+
+async def test_no_container_is_created_that_could_not_be_stopped(
+    node: Node, registry: TestRegistry
+) -> None:
+    name = registry.push("shop:1", image([layer({})], StopSignal="SIGNONE"))
+    await pull(node, name)
+    with pytest.raises(grpc.aio.AioRpcError, match="invalid stop signal"):
+        await node.create(await node.sandbox(), "sh", image=cri.ImageSpec(image=name))
+
+
+async def test_a_volume_of_the_image_keeps_its_files_and_owner_in_a_read_only_root(
+    node: Node, registry: TestRegistry
+) -> None:
+    data = tarfile.TarInfo("data")
+    data.type, data.uid, data.mode = tarfile.DIRTYPE, 101, 0o700
+    files = layer({"data": data, "data/seed": b"seed\n", "tmp/file": b""})
+    volumes = {"/data": {}, "/absent": {}, "/": {}, "/tmp/file": {}}
+    made = image([programs("sh", "stat", "cat"), files], User="101", Volumes=volumes)
+    spec = cri.ImageSpec(image=registry.push("shop:1", made))
+    await pull(node, spec.image)
+    script = "cd /data; stat -c %u:%a . >new; cat seed new; echo >/new"
+    linux = {"security_context": {"readonly_rootfs": True}}
+    await node.ended(await node.run("sh", "-c", script, image=spec, linux=linux))
+    assert node.log().startswith("seed\n101:700\n")
+    assert "/new: Read-only file system" in node.log()

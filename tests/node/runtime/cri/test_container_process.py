@@ -7,6 +7,7 @@ import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri import container_process
+from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
@@ -65,3 +66,23 @@ def test_stop_signals_are_the_kernels(name: cri.Signal.ValueType, number: int) -
 def test_every_stop_signal_has_a_number() -> None:
     for value in cri.Signal.values():
         assert container_process.stop_signal(cri.ContainerConfig(stop_signal=value)) > 0
+
+
+@pytest.mark.parametrize(
+    ("text", "number"),
+    [
+        ("QUIT", signal.SIGQUIT),
+        ("sigterm", signal.SIGTERM),
+        ("3", signal.SIGQUIT),
+        ("SIGRTMIN+3", signal.SIGRTMIN + 3),
+        ("rtmax-1", signal.SIGRTMAX - 1),
+    ],
+)
+def test_an_image_names_its_stop_signal_as_kill_does(text: str, number: int) -> None:
+    assert container_process.stop_signal(cri.ContainerConfig(), text) == number
+
+
+@pytest.mark.parametrize("text", ["SIGNONE", "0", "65", "SIGRTMIN+x", "SIGRTMAX+1", "SIG_IGN"])
+def test_what_is_no_signal_is_refused(text: str) -> None:
+    with pytest.raises(CriError, match="invalid stop signal"):
+        container_process.stop_signal(cri.ContainerConfig(), text)
