@@ -3,6 +3,7 @@
     $(NAME)    the value of NAME; left as written if NAME is unknown
     $$         one dollar sign, so that $$(NAME) is the text $(NAME)
     $x         left as written
+    $(a $(B))  left as written: a name goes up to the first closing parenthesis
 
 Source: Kubernetes documentation, "Define Dependent Environment Variables".
 """
@@ -10,7 +11,7 @@ Source: Kubernetes documentation, "Define Dependent Environment Variables".
 import re
 from collections.abc import Mapping
 
-_REFERENCE = re.compile(r"\$(?:\$|\(([^()]*)\))")
+_REFERENCE = re.compile(r"\$(?:\$|\(([^)]*)\))")
 
 
 def expand(text: str, values: Mapping[str, str]) -> str:

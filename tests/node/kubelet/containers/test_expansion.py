@@ -20,6 +20,8 @@ VALUES = {"A": "1", "B": "$(A)", "POD_IP": "127.9.64.2"}
         ("$(A", "$(A"),
         ("$()", "$()"),
         ("100%$$", "100%$"),
+        ("$(echo $(A)) $(A)", "$(echo $(A)) 1"),
+        ("$(($$ + 1))", "$(($$ + 1))"),
     ],
 )
 def test_references_are_replaced_once_and_escapes_kept(text: str, expected: str) -> None:
