@@ -3,6 +3,7 @@
     GET /containerLogs/NAMESPACE/POD/CONTAINER?follow=&tailLines=&sinceSeconds=&timestamps=&…
     /exec, /attach, /portForward, /run    into a pod (see `streaming.stream_handlers`)
     GET /pods       the pods on this node, as a PodList
+    GET /runningpods/    those that the runtime has, with their running containers
     GET /stats/summary    what the node and its pods use
     GET /metrics    what this process counts, for Prometheus
     GET /metrics/resource    what the node and its pods use, for Prometheus
@@ -29,6 +30,7 @@ from podling.aiokit.https_server import HttpsServer
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
+from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.stats.stats_provider import StatsProvider
 from podling.node.kubelet.streaming.stream_handlers import StreamHandlers
 from podling.node.kubelet.token_access import TokenAccess
@@ -97,6 +99,7 @@ class NodeApi:
         app = web.Application(middlewares=[self._authorize])
         app.router.add_get("/healthz", _healthz)
         app.router.add_get("/pods", self._list_pods)
+        app.router.add_get("/runningpods{slash:/?}", self._running_pods)
         app.router.add_get("/stats/summary", self._stats_summary)
         app.router.add_get("/metrics", self._metrics)
         app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
@@ -140,9 +143,10 @@ class NodeApi:
         return 401 if groups is None else 403
 
     async def _list_pods(self, request: web.Request) -> web.Response:
-        body: Object = {"kind": "PodList", "apiVersion": "v1", "metadata": {}}
-        body["items"] = self._pods()
-        return web.Response(body=orjson.dumps(body), content_type="application/json")
+        return _pod_list(self._pods())
+
+    async def _running_pods(self, request: web.Request) -> web.Response:
+        return _pod_list([_as_pod(each) for each in self._stats.running_pods()])
 
     async def _stats_summary(self, request: web.Request) -> web.Response:
         try:
@@ -152,7 +156,7 @@ class NodeApi:
         return web.Response(body=orjson.dumps(body), content_type="application/json")
 
     async def _metrics(self, request: web.Request) -> web.Response:
-        body = generate_latest(self._registry)
+        body = generate_latest(self._registry) + (await self._stats.kubelet_metrics()).encode()
         return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
 
     async def _usage_metrics(self, request: web.Request) -> web.Response:
@@ -181,6 +185,19 @@ class NodeApi:
                 await response.write(piece)
         await response.write_eof()
         return response
+
+
+def _pod_list(pods: list[Object]) -> web.Response:
+    body = {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": pods}
+    return web.Response(body=orjson.dumps(body), content_type="application/json")
+
+
+def _as_pod(runtime: PodRuntime) -> Object:
+    containers = [{"name": each.name, "image": each.image} for each in runtime.running]
+    return {
+        "metadata": {"name": runtime.name, "namespace": runtime.namespace, "uid": runtime.uid},
+        "spec": {"containers": containers},
+    }
 
 
 async def _healthz(request: web.Request) -> web.Response:

@@ -19,6 +19,7 @@ SUBRESOURCES: Final[Mapping[str, tuple[str, ...]]] = {
     "metrics": ("metrics",),
     "stats": ("stats",),
     "pods": ("pods", "proxy"),
+    "runningpods": ("pods", "proxy"),
     "healthz": ("healthz", "proxy"),
 }
 """First part of a path that a token may open -> subresources of `nodes`, any of which opens it."""

@@ -5,7 +5,7 @@ Written directly: a full node has tens of thousands of samples that share most o
 
 import functools
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import parse_time
@@ -13,6 +13,14 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.stats.summary import NANO
 
 _ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
+_VOLUME_STATS = {
+    "available_bytes": "availableBytes",
+    "capacity_bytes": "capacityBytes",
+    "used_bytes": "usedBytes",
+    "inodes": "inodes",
+    "inodes_free": "inodesFree",
+    "inodes_used": "inodesUsed",
+}
 
 
 def resource(summary: Object, measured_at: float) -> str:
@@ -58,6 +66,26 @@ def machine(cores: int, memory: int) -> str:
     """cAdvisor's metrics of the machine; `memory` in bytes."""
     text = _family("machine_cpu_cores", "gauge", "Logical CPU cores.", [f" {cores}"])
     return text + _family("machine_memory_bytes", "gauge", "Installed memory.", [f" {memory}"])
+
+
+def kubelet(node: str, pods: int, containers: Mapping[str, int], claims: Iterable[Object]) -> str:
+    """The part of /metrics that is looked up on request.
+
+    `containers`: how many are in each state. `claims`: VolumeStats, each with a `pvcRef`.
+    """
+    states = (f'{{container_state="{state}"}} {count}' for state, count in containers.items())
+    text = _family("kubelet_node_name", "gauge", "Always 1.", [f'{{node="{node}"}} 1'])
+    text += _family("kubelet_running_pods", "gauge", "Pods with a ready sandbox.", [f" {pods}"])
+    text += _family("kubelet_running_containers", "gauge", "Containers by state.", states)
+    keys = ("namespace", "persistentvolumeclaim")
+    by_claim = {  # Once, though several pods mount it.
+        _labels(keys, (each["pvcRef"]["namespace"], each["pvcRef"]["name"])): each
+        for each in claims
+    }
+    for name, field in _VOLUME_STATS.items():
+        samples = (f"{labels} {each[field]}" for labels, each in by_claim.items())
+        text += _family(f"kubelet_volume_stats_{name}", "gauge", "Of its file system.", samples)
+    return text
 
 
 def _labels(keys: tuple[str, ...], values: tuple[str, ...]) -> str:

@@ -1,13 +1,15 @@
 """Measures what pods use, and only on request: a node at rest pays nothing for it."""
 
 import asyncio
+import contextlib
 import os
+from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import grpc
 
-from podling.kube.objects import meta
+from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
 from podling.node.cripb import api_pb2 as cri
@@ -15,6 +17,7 @@ from podling.node.disk_usage import DiskMeter
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers.container_config import POD_UID
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.stats import machine_stats, prometheus_text, summary
 
@@ -69,6 +72,21 @@ class StatsProvider:
                 raise
             return await self.resource_metrics() + machine
 
+    async def kubelet_metrics(self) -> str:
+        """Does not ask the runtime, and so does not fail."""
+        claims = await self._claims(self._active())
+        return prometheus_text.kubelet(
+            self._config.node_name,
+            len(self.running_pods()),
+            Counter(each.state.value for each in self._cache.containers()),
+            [volume for of_pod in claims.values() for volume in of_pod],
+        )
+
+    def running_pods(self) -> list[PodRuntime]:
+        """Those with a ready sandbox, whether or not the API knows them."""
+        found = filter(None, map(self._cache.pod, self._cache.uids()))
+        return [each for each in found if each.ready_sandbox]
+
     async def of_pods(self, pods: Sequence[Object]) -> dict[str, Object]:
         """Fresh PodStats, without rates, of those that have a sandbox; by uid."""
         wanted = {meta.uid(pod): pod for pod in pods}
@@ -103,9 +121,32 @@ class StatsProvider:
             started |= {each.id: each.started_at for each in runtime.containers}
         return summary.pod(stats, started)
 
+    async def _claims(self, pods: Sequence[Object]) -> dict[str, list[Object]]:
+        """VolumeStats of claimed volumes, by their pod's uid."""
+
+        def measure() -> dict[str, list[Object]]:
+            found: dict[str, list[Object]] = {}
+            for pod in pods:
+                for name, claim in volumes.claims_of(pod):
+                    path = self._tools.volumes.directory(meta.uid(pod), name)
+                    reference = {"name": claim, "namespace": meta.namespace(pod)}
+                    with contextlib.suppress(OSError):
+                        if path.is_dir():  # Not a block device, and set up.
+                            stats = {"name": name, "pvcRef": reference, "time": time}
+                            stats |= machine_stats.file_system(path)
+                            found.setdefault(meta.uid(pod), []).append(stats)
+            return found
+
+        time = format_time(self._tools.clock())
+        # In a thread: a file system of the network may take its time.
+        return await asyncio.get_running_loop().run_in_executor(None, measure)
+
     async def _measure(self) -> Object:
         now = self._tools.clock()
         pods, time = list((await self.of_pods(self._active())).values()), format_time(now)
+        claims = await self._claims(self._active())
+        for stats in pods:
+            stats["volume"] += claims.get(stats["podRef"]["uid"], ())
         machine = {
             "nodeName": self._config.node_name,
             "startTime": format_time(self._started_at),

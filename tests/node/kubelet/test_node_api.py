@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 from collections.abc import AsyncIterator
 
 import aiohttp
@@ -66,7 +67,18 @@ async def test_a_query_may_be_as_long_as_a_script(asker: Asker) -> None:
 async def test_metrics_are_told(talking_pod: Node, asker: Asker) -> None:
     status, text = await asker.get("/metrics")
     assert status == 200
-    assert 'kubelet_desired_pods{static=""} 1.0' in text
+    assert {
+        'kubelet_desired_pods{static=""} 1.0',
+        'kubelet_node_name{node="node-1"} 1',
+        "kubelet_running_pods 1",
+        'kubelet_running_containers{container_state="running"} 1',
+    } <= set(text.splitlines())
+
+
+async def test_running_pods_are_those_of_the_runtime(talking_pod: Node, asker: Asker) -> None:
+    (found,) = json.loads((await asker.get("/runningpods/"))[1])["items"]
+    assert found["metadata"]["name"] == "web"
+    assert found["spec"] == {"containers": [{"name": "app", "image": "app:1"}]}
 
 
 async def test_only_the_api_server_is_let_in(ready_node: Node) -> None:
