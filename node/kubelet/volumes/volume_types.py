@@ -91,7 +91,7 @@ def _empty(path: Path, given: SetUp) -> None:
         return
     else:
         path.mkdir(parents=True)
-    path.chmod(0o777)
+    path.chmod(0o1777 if medium else 0o777)  # Upstream leaves a tmpfs its sticky bit.
     ownership.apply(path, given.pod)
 
 

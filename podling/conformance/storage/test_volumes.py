@@ -173,7 +173,8 @@ def test_file_in_an_empty_volume(
     ],
 )
 def test_mode_of_an_empty_volume(kube: Client, namespace: str, medium: str) -> None:
-    check_says(kube, namespace, medium, "stat -c %a /v", "777")
+    # Only the permissions count: a tmpfs also has the sticky bit.
+    check_says(kube, namespace, medium, "stat -c %a /v | tail -c 4", "777")
 
 
 @pytest.mark.upstream(
