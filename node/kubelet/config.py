@@ -83,7 +83,8 @@ class KubeletConfig:
     """How long a container has to have run before it can be ready."""
     report_unsettled: bool = True
     """Say at once that a container runs. Otherwise only after `settle_time`: one without probes is
-    then ready as soon as it is seen running, as upstream."""
+    then ready as soon as it is seen running, and a quick change of image is one step, as upstream.
+    """
     event_delay: float = 0.0
     """Before Events are written; the API server is then free for the status of a starting pod."""
     relist_interval: float = 300.0

@@ -69,6 +69,9 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         image=status.image.user_specified_image or status.image.image,
         image_ref=status.image_ref,
         mounted_images=tuple(each.image.image for each in status.mounts if each.image.image),
+        recursive_read_only=tuple(
+            each.container_path for each in status.mounts if each.recursive_read_only
+        ),
         reason=status.reason,
         message=status.message,
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),

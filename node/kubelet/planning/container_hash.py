@@ -14,3 +14,8 @@ def spec_hash(spec: Object) -> str:
     """Eight hexadecimal digits for one container of a pod's spec."""
     text = f"{spec['name']}\0{spec.get('image') or ''}"
     return f"{zlib.crc32(text.encode()):08x}"
+
+
+def changed(spec: Object | None, recorded: str) -> bool:
+    """Whether a container with the hash `recorded` was made from another spec than this."""
+    return bool(spec and recorded and recorded != spec_hash(spec))

@@ -5,6 +5,7 @@ as `state`. A container that the runtime lost (its machine was switched off) is 
 ended with 137 and the reason ContainerStatusUnknown, since its exit code is unknown.
 """
 
+import posixpath
 from typing import Any
 
 from podling.kube.objects.meta import Object
@@ -53,6 +54,7 @@ class _Maker:
             "restartCount": current.attempt,
             **({"user": current.user} if current.user else {}),
             **resize.container_status(self._view.pod, spec, current),
+            **_applied(spec, current),
             "state": state,
             "lastState": last,
             "started": current.running and health.started,
@@ -133,6 +135,19 @@ class _Maker:
 
     def _id(self, container: Container) -> str:
         return f"{self._runtime_name}://{container.id}"
+
+
+def _applied(spec: Object, current: Container) -> Object:
+    """The fields `volumeMounts` and `stopSignal`, if the spec has them."""
+    mounts = []
+    for entry in spec.get("volumeMounts") or ():
+        mount = {"name": entry["name"], "mountPath": entry["mountPath"]}
+        if entry.get("readOnly"):
+            recursive = posixpath.join("/", entry["mountPath"]) in current.recursive_read_only
+            mount |= {"readOnly": True, "recursiveReadOnly": "Enabled" if recursive else "Disabled"}
+        mounts.append(mount)
+    fields = {"volumeMounts": mounts, "stopSignal": (spec.get("lifecycle") or {}).get("stopSignal")}
+    return {name: value for name, value in fields.items() if value}
 
 
 def _waiting(waiting: Waiting) -> Object:

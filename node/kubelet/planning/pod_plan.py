@@ -29,7 +29,7 @@ from dataclasses import dataclass, field
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import container_hash, pod_spec, resize
+from podling.node.kubelet.planning import container_hash, pod_spec, resize, restart_policy
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.runtime_status import Container, Sandbox
 
@@ -64,6 +64,8 @@ class Kill:
     """For the Killing event."""
     after: tuple[str, ...] = ()
     """Ids of containers that end before this one gets SIGTERM, if they do within `grace`."""
+    restart: bool = False
+    """It is started again whatever its exit code: a program may exit with 0 on SIGTERM."""
 
 
 @dataclass(slots=True)
@@ -133,7 +135,7 @@ def _init_failed(view: PodView) -> bool:
 
 def _ended_for_good(view: PodView, spec: Object) -> bool:
     code = _exit_code(view, spec["name"])
-    return code is not None and not pod_spec.restarts(view.pod, spec, code)
+    return code is not None and not view.restarts(spec, code)
 
 
 def _exit_code(view: PodView, name: str) -> int | None:
@@ -163,16 +165,22 @@ def _stop(view: PodView, result: PodPlan) -> None:
     result.finished = not result.stop_sandboxes
 
 
-def _kill(container: Container, grace: int, message: str) -> Kill:
-    return Kill(container.id, container.name, grace, message)
+def _kill(container: Container, grace: int, message: str, *, restart: bool = False) -> Kill:
+    return Kill(container.id, container.name, grace, message, restart=restart)
+
+
+def _restarts_on_failure(view: PodView, name: str) -> bool:
+    spec = pod_spec.container(view.pod, name) or {}
+    return (spec.get("restartPolicy") or pod_spec.policy(view.pod)) != restart_policy.NEVER
 
 
 def _new_sandbox(view: PodView, now: float, result: PodPlan) -> None:
     old = view.runtime.sandbox
     for container in view.runtime.running:
         if container.id not in view.killing:
-            grace = pod_spec.grace_period(view.pod)
-            result.kill.append(_kill(container, grace, f"Stopping container {container.name}"))
+            grace, message = pod_spec.grace_period(view.pod), f"Stopping container {container.name}"
+            restart = _restarts_on_failure(view, container.name)
+            result.kill.append(_kill(container, grace, message, restart=restart))
     if view.runtime.running or _held(view, "", now, result):
         return
     result.create_sandbox = 0 if old is None else old.attempt + 1
@@ -273,14 +281,19 @@ def _check_running(view: PodView, spec: Object, current: Container, result: PodP
     grace = pod_spec.grace_period(view.pod)
     if failed:
         own = spec.get(f"{failed}Probe", {}).get("terminationGracePeriodSeconds")
-        message = f"Container {current.name} failed {failed} probe, will be restarted"
-        result.kill.append(_kill(current, grace if own is None else int(own), message))
+        restart = _restarts_on_failure(view, current.name)
+        message = f"Container {current.name} failed {failed} probe"
+        message += ", will be restarted" if restart else ""
+        grace = grace if own is None else int(own)
+        result.kill.append(_kill(current, grace, message, restart=restart))
     elif resize.needs_restart(view.pod, spec, current):
         message = f"Container {current.name} resize requires restart"
         result.kill.append(_kill(current, grace, message))
-    elif current.spec_hash and current.spec_hash != container_hash.spec_hash(spec):
+    elif container_hash.changed(spec, current.spec_hash) and (
+        pod_spec.is_sidecar(spec) or spec in pod_spec.containers(view.pod)
+    ):
         message = f"Container {current.name} definition changed, will be restarted"
-        result.kill.append(_kill(current, grace, message))
+        result.kill.append(_kill(current, grace, message, restart=True))
 
 
 def _backs_off(view: PodView, current: Container, now: float, result: PodPlan) -> bool:

@@ -1,6 +1,6 @@
 """Reading a pod's spec: its containers in order, and the values that decide. Pure."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -112,6 +112,29 @@ def without_volumes(pod: Object, prefix: str = "") -> Object:
         if field in spec:
             spec[field] = [_without_mounts(container, prefix) for container in spec[field]]
     return {**pod, "spec": spec}
+
+
+def with_used_volumes(pod: Object) -> Object:
+    """The pod without the volumes that none of its containers mounts, or has as a device."""
+    used = volume_names([*all_containers(pod), *ephemeral_containers(pod)])
+    volumes = [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in used]
+    return {**pod, "spec": {**pod["spec"], "volumes": volumes}}
+
+
+def volume_names(specs: Iterable[Object]) -> set[str]:
+    """Of the volumes that these containers use."""
+    return {
+        entry["name"]
+        for spec in specs
+        for field in ("volumeMounts", "volumeDevices")
+        for entry in spec.get(field) or ()
+    }
+
+
+def needs_new_volume(pod: Object, name: str) -> bool:
+    """Whether an ephemeral container uses a volume that was not set up when the pod started."""
+    own = volume_names(spec for spec in ephemeral_containers(pod) if spec["name"] == name)
+    return bool(own - volume_names(all_containers(pod)))
 
 
 def _without_mounts(spec: Object, prefix: str) -> Object:

@@ -104,7 +104,7 @@ def _addresses(status: Object, single: str, plural: str, addresses: Sequence[str
 
 
 def _phase(view: PodView, plan: PodPlan, main: list[Object], init: list[Object]) -> str:
-    if view.stop_reason is StopReason.TERMINAL:
+    if pod_spec.is_terminal(view.pod):
         return str(view.pod["status"]["phase"])
     if view.stop_reason is StopReason.DEADLINE:
         return "Failed"
@@ -121,7 +121,7 @@ def _phase(view: PodView, plan: PodPlan, main: list[Object], init: list[Object])
         return "Running"
     codes = [_exit_code(status) for status in main]
     ends = zip(pod_spec.containers(view.pod), codes, strict=True)
-    if any(code is None or pod_spec.restarts(view.pod, spec, code) for spec, code in ends):
+    if any(code is None or view.restarts(spec, code) for spec, code in ends):
         return "Running"
     return "Failed" if any(codes) else "Succeeded"
 

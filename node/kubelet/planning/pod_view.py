@@ -7,7 +7,7 @@ from functools import cached_property
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import pod_spec, restart_policy, static_pod
+from podling.node.kubelet.planning import container_hash, pod_spec, restart_policy, static_pod
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.resize import ResizeState
 from podling.node.kubelet.planning.restart_policy import RestartHistory
@@ -83,6 +83,8 @@ class PodView:
     """By container name."""
     killing: frozenset[str] = frozenset()
     """Ids of containers that are being stopped right now."""
+    to_restart: frozenset[str] = frozenset()
+    """Ids of containers that were killed in order to start them again."""
     gone: bool = False
     """The API has no such pod (any more); `pod` is the last that was known."""
     deadline_passed: bool = False
@@ -130,6 +132,22 @@ class PodView:
         runs = self.runtime.of(init[0]["name"])
         later = [each for each in runs if each.created_at > trigger.finished_at]
         return min(later, key=lambda each: each.created_at, default=None)
+
+    @property
+    def replaced_at(self) -> float:
+        """When a container last ended because its image was changed; 0 if none did."""
+        ends = [
+            each.finished_at
+            for each in filter(None, map(self.runtime.by_id, self.to_restart))
+            if container_hash.changed(pod_spec.container(self.pod, each.name), each.spec_hash)
+        ]
+        return max(ends, default=0.0)
+
+    def restarts(self, spec: Object, exit_code: int) -> bool:
+        """Whether the newest container of `spec` runs again after its exit."""
+        newest = self.runtime.newest(spec["name"])
+        killed_for_it = newest is not None and newest.id in self.to_restart
+        return killed_for_it or pod_spec.restarts(self.pod, spec, exit_code)
 
     def superseded(self, container: Container) -> bool:
         """Whether it counts no more: all containers were restarted since, or it for a resize."""

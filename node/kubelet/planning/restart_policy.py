@@ -74,5 +74,9 @@ class RestartHistory:
         entry.delay = min(entry.delay * 2, self.delays.cap)
         entry.since = now
 
+    def forget(self, name: str) -> None:
+        """Container `name` begins again without a delay."""
+        self._entries.pop(name, None)
+
     def _forgiven(self, entry: _Entry, now: float) -> bool:
         return now - entry.since > 2 * self.delays.cap

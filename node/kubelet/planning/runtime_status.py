@@ -51,6 +51,8 @@ class Container:
     image_ref: str = ""
     mounted_images: tuple[str, ...] = ()
     """Ids of the images that it has as volumes."""
+    recursive_read_only: tuple[str, ...] = ()
+    """Paths of its mounts that are read-only with all mounts below them."""
     reason: str = ""
     """The runtime's reason for its end: `Completed`, `Error`, `OOMKilled`."""
     message: str = ""

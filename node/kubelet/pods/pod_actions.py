@@ -62,10 +62,10 @@ class PodActions:
     async def prepare(
         self, pod: Object, objects: PodObjects, tokens: PodTokens, certificates: PodCertificates
     ) -> None:
-        """Make the pod's volumes show what there is now."""
+        """Make the volumes that the pod's containers use show what there is now."""
         with contextlib.suppress(ApiError, TransportError):  # `create_sandbox` reports it.
             await self._runtime_handler(pod)
-        pod = self._tools.mountable(pod, self._handler or "")
+        pod = pod_spec.with_used_volumes(self._tools.mountable(pod, self._handler or ""))
         if not pod["spec"].get("volumes"):
             return
         try:

@@ -75,6 +75,9 @@ class PodWorker:
         self._resizer = PodResizer(settings.tools, self._wake_after, self._volumes_changed)
         self._history = RestartHistory(settings.crash_loop)
         self._failures = StartFailures(settings.crash_loop)
+        self._images: dict[str, str] = {}
+        self._to_restart: dict[str, str] = {}
+        """By name, the id of the last container that was killed in order to start it again."""
         self._mirror: Object | None = None
         self._eviction: Eviction | None = None
         self.finished = asyncio.Event()
@@ -90,6 +93,7 @@ class PodWorker:
         self._rejection: Rejection | None = None
         self._prepared = False
         """The volumes show what they should, as far as is known."""
+        self._prepared_from = _volume_inputs(pod)
         self._prepare_at = math.inf
         """When to try again to update volumes that are in use."""
         mounted = () if self._tools.facts.hollow else references.of_volumes(pod)
@@ -130,9 +134,6 @@ class PodWorker:
 
     def update(self, pod: Object) -> None:
         """The API has a new state of the pod."""
-        shown = (meta.labels(self._pod), meta.annotations(self._pod))
-        if shown != (meta.labels(pod), meta.annotations(pod)):
-            self._prepared = False  # a downwardAPI volume may show them
         self._pod = pod
         self.poke()
 
@@ -186,6 +187,7 @@ class PodWorker:
 
     def _view(self, runtime: PodRuntime, now: float) -> PodView:
         self._pod = self._settings.status.newest(self._pod)
+        self._notice_changes()
         addresses = pod_status.sandbox_ips(self._pod, runtime, self._tools.facts.host_ips)
         running = [each for each in runtime.running if each.name != self._starting]
         self._probes.follow(self._pod, running, next(iter(addresses), ""))
@@ -197,11 +199,23 @@ class PodWorker:
             health=self._probes.health,
             holds=self._failures.holds,
             killing=frozenset(self._killing),
+            to_restart=frozenset(self._to_restart.values()),
             gone=self._gone,
             rejection=self._rejection,
             eviction=self._eviction,
             deadline_passed=self._deadline_passed(now),
         )
+
+    def _notice_changes(self) -> None:
+        """Of the spec, which may also come with the answer to a write of the status."""
+        if self._prepared_from != _volume_inputs(self._pod):
+            self._prepared = False
+        for spec in pod_spec.all_containers(self._pod):
+            name, image = spec["name"], spec.get("image", "")
+            if self._images.get(name, image) != image:  # Back-off is for the one that failed.
+                self._history.forget(name)
+                self._failures.succeeded(name)
+            self._images[name] = image
 
     def _deadline_passed(self, now: float) -> bool:
         limit = self._pod["spec"].get("activeDeadlineSeconds")
@@ -253,7 +267,7 @@ class PodWorker:
         return bool(makes) or not self._prepared
 
     def _report(self, view: PodView, plan: PodPlan, now: float) -> None:
-        if self._gone or (self._probes.settling and not self._settings.report_unsettled):
+        if self._gone or (not self._settings.report_unsettled and self._unsettled(view, now)):
             return
         status = pod_status.compute(
             view,
@@ -274,6 +288,13 @@ class PodWorker:
         subject = self._mirror if static_pod.is_static(self._pod) else self._pod
         if subject is not None:
             self._settings.status.publish(subject, status, finished=finished, urgent=urgent)
+
+    def _unsettled(self, view: PodView, now: float) -> bool:
+        """Whether a container has just started, or has just ended to get another image."""
+        remaining = view.replaced_at + self._settings.settle_time - now
+        if remaining > 0:
+            self._wake_after(remaining)
+        return remaining > 0 or self._probes.settling
 
     # What the actions are.
 
@@ -321,6 +342,9 @@ class PodWorker:
             self._bringing_up = None
 
     async def _start(self, view: PodView, start: Start) -> None:
+        if math.isfinite(self._prepare_at) and pod_spec.needs_new_volume(view.pod, start.name):
+            self._failed(start.name, Waiting("ContainerCreating"))
+            return
         if start.restart:
             self._history.restarted(start.name, self._tools.clock())
         if pod_spec.has_post_start_hook(view.pod, start.name):
@@ -337,6 +361,7 @@ class PodWorker:
     async def _prepare(self, view: PodView) -> None:
         # Before anything is read: what changes from here on needs another turn.
         self._prepared, self._prepare_at = True, math.inf
+        self._prepared_from = _volume_inputs(view.pod)
         try:
             await self._actions.prepare(view.pod, self._objects, self._tokens, self._certificates)
         except ActionFailedError:
@@ -363,6 +388,8 @@ class PodWorker:
         self.poke()
 
     def _kill(self, view: PodView, kill: Kill) -> None:
+        if kill.restart:
+            self._to_restart[kill.name] = kill.container_id
         container = view.runtime.by_id(kill.container_id)
         sandbox_id = container.sandbox_id if container is not None else ""
         addresses = pod_status.pod_ips(view, self._tools.facts.host_ips)
@@ -455,3 +482,8 @@ class PodWorker:
     def _wake_after(self, seconds: float) -> None:
         """Schedule a turn; only the earliest one counts."""
         self._timer.schedule(asyncio.get_running_loop().time() + max(seconds, 0.0) + 0.001)
+
+
+def _volume_inputs(pod: Object) -> object:
+    """A downwardAPI volume may show the first two, and a new container may need another volume."""
+    return meta.labels(pod), meta.annotations(pod), pod_spec.ephemeral_containers(pod)

@@ -40,16 +40,19 @@ class Volumes:
     def set_up(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
         """Make all volumes of the pod be there and current.
 
-        VolumeError names what is missing; what a pod may not have is said alike.
+        VolumeError names the first that is missing, or that a pod may not have. The others are
+        updated all the same: a ConfigMap that was deleted must not let a token expire.
         """
         self._root.mkdir(mode=0o750, parents=True, exist_ok=True)
+        failures = []
         for volume in pod["spec"].get("volumes") or []:
             given = SetUp(pod, volume, sources, facts, self._directories)
             try:
                 volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
             except (OSError, MissingReferenceError) as error:
-                text = f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}'
-                raise VolumeError(text) from None
+                failures.append(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}')
+        if failures:
+            raise VolumeError(failures[0])
 
     @contextlib.contextmanager
     def mounts(

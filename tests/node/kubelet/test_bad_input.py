@@ -17,7 +17,8 @@ def with_variable(**source: Object) -> Object:
 
 
 def with_volume(**source: Object) -> Object:
-    return pod(volumes=[{"name": "v", **source}])
+    spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
+    return pod(spec, volumes=[{"name": "v", **source}])
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,13 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.planning.restart_policy import DelayRange
 from tests.node.kubelet.builders import container_spec, pod
-from tests.node.kubelet.node_harness import Node, condition, phase_is, restarts_of
+from tests.node.kubelet.node_harness import Node, condition, phase_is, restarts_of, state_of
+
+MOUNT = {"name": "v", "mountPath": "/v"}
+SETTINGS = {"name": "v", "configMap": {"name": "settings"}}
+NFS = {"server": "nfs.example.com", "path": "/"}
 
 
 def rule(action: str, operator: str, *codes: int, policy: str = "Never") -> Object:
@@ -113,12 +118,92 @@ async def test_a_readiness_gate_is_opened_by_another_client(ready_node: Node) ->
 async def test_a_container_restarts_though_its_config_map_is_gone(ready_node: Node) -> None:
     settings = {"metadata": {"name": "settings", "namespace": "default"}}
     await ready_node.client.create(kinds.CONFIG_MAP, settings)
-    await ready_node.create(pod(volumes=[{"name": "v", "configMap": {"name": "settings"}}]))
+    await ready_node.create(pod(container_spec(volumeMounts=[MOUNT]), volumes=[SETTINGS]))
     await ready_node.until_running()
     await ready_node.client.delete(kinds.CONFIG_MAP, "settings", "default")
     await ready_node.until_event("FailedMount")
     ready_node.runtime.exit("web", "app", 1)
     await ready_node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
+
+
+async def test_a_volume_is_set_up_when_a_container_first_needs_it(ready_node: Node) -> None:
+    await ready_node.create(pod(volumes=[SETTINGS, {"name": "n", "nfs": NFS}]))
+    await ready_node.until_ready()
+    patch = {"spec": {"ephemeralContainers": [container_spec("debug", volumeMounts=[MOUNT])]}}
+    await ready_node.client.patch(
+        kinds.POD, "web", patch, "default", subresource="ephemeralcontainers"
+    )
+    await ready_node.until_event("FailedMount")
+    assert ready_node.runtime.running("web") == ["app"]
+    settings = {"metadata": {"name": "settings"}, "data": {"a": "1"}}
+    await ready_node.client.create(kinds.CONFIG_MAP, settings, "default")
+    await until_only(ready_node, "app", "debug")
+    volume = ready_node.runtime.container("web", "debug").config.mounts[0].host_path
+    assert (Path(volume) / "a").read_text() == "1"
+
+
+async def set_image(node: Node, image: str) -> None:
+    patch = {"spec": {"containers": [container_spec(image=image)]}}
+    await node.client.patch(kinds.POD, "web", patch, "default")
+
+
+async def test_a_new_image_is_run_whatever_the_restart_policy(ready_node: Node) -> None:
+    await ready_node.create(pod(restartPolicy="Never"))
+    await ready_node.until_running()
+    await set_image(ready_node, "app:2")
+    found = await ready_node.until_pod(
+        lambda p: restarts_of(p) == 1 or not phase_is("Running")(p), "a restart or the end"
+    )
+    assert found["status"]["phase"] == "Running"
+
+
+@pytest.mark.parametrize("reason", ["ErrImagePull", "CrashLoopBackOff"])
+async def test_a_new_image_does_not_wait_out_the_back_off_of_the_old(
+    idle_node: Node, reason: str
+) -> None:
+    idle_node.changes = {"crash_loop": DelayRange(initial=300)}
+    await idle_node.ready()
+    idle_node.runtime.absent_images.add("absent:1")
+    await idle_node.create(pod(container_spec(image="absent:1" if "Pull" in reason else "app:1")))
+    for count in range(0 if "Pull" in reason else 2):
+        await idle_node.until_pod(lambda p, count=count: runs(p, count), "a run")
+        idle_node.runtime.exit("web", "app", 1)
+    await idle_node.until_pod(lambda p: reason in str(p), reason)
+    await set_image(idle_node, "app:2")
+    await until_only(idle_node, "app")
+
+
+def runs(found: Object, restarts: int) -> bool:
+    return (
+        phase_is("Running")(found)
+        and restarts_of(found) == restarts
+        and "running" in state_of(found)
+    )
+
+
+async def test_with_upstream_s_timings_a_quick_change_of_image_is_one_step(idle_node: Node) -> None:
+    idle_node.changes = {"report_unsettled": False, "settle_time": 0.5}
+    await idle_node.ready()
+    await idle_node.create(pod())
+    await idle_node.until_ready()
+    await set_image(idle_node, "app:2")
+    found = await idle_node.until_pod(lambda p: not runs(p, 0), "the next status")
+    assert (restarts_of(found), condition(found, "Ready")) == (1, "True")
+
+
+@pytest.mark.parametrize(("policy", "phase"), [("OnFailure", "Running"), ("Never", "Succeeded")])
+async def test_a_failed_liveness_probe_is_a_failure_whatever_the_exit_code(
+    ready_node: Node, policy: str, phase: str
+) -> None:
+    ready_node.runtime.stubborn.add("app")
+    probe = {"tcpSocket": {"port": 1}, "failureThreshold": 1}
+    await ready_node.create(pod(container_spec(livenessProbe=probe), restartPolicy=policy))
+    await ready_node.until_event("Killing")
+    ready_node.runtime.exit("web", "app", 0)
+    found = await ready_node.until_pod(
+        lambda p: restarts_of(p) == 1 or phase_is("Succeeded")(p), "a restart or the end"
+    )
+    assert found["status"]["phase"] == phase
 
 
 async def test_a_sleep_hook_ends_with_its_container(ready_node: Node) -> None:

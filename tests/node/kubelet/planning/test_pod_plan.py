@@ -134,7 +134,7 @@ def test_sidecars_are_stopped_after_the_main_containers() -> None:
 def test_a_condemned_container_is_killed_once_and_restarted_when_it_has_ended() -> None:
     sick = view(pod(), sandbox(), running(), health={"app-0": Health(failed="liveness")})
     message = "Container app failed liveness probe, will be restarted"
-    assert plan(sick, NOW).kill == [Kill("app-0", "app", 30, message)]
+    assert plan(sick, NOW).kill == [Kill("app-0", "app", 30, message, restart=True)]
     assert plan(replace(sick, killing=frozenset({"app-0"})), NOW) == PodPlan()
 
 
@@ -239,3 +239,8 @@ def test_restarting_all_includes_a_container_that_was_being_started_meanwhile() 
     assert ([kill.name for kill in result.kill], result.start) == (["late"], [])
     again = exited("setup", 1, created_at=NOW - 3), running("late", 1, created_at=NOW - 2)
     assert plan(view(three, *before, *again), NOW).kill == []
+
+
+def test_an_init_container_runs_to_its_end_though_its_image_has_changed() -> None:
+    of = pod(initContainers=[container_spec("setup")])
+    assert not plan(view(of, sandbox(), running("setup", spec_hash="old")), NOW).kill

@@ -177,3 +177,24 @@ def test_a_killed_pod_that_is_deleted_ends_as_failed() -> None:
 def test_a_pod_on_the_host_s_network_has_the_host_s_address() -> None:
     status = status_of(view(pod(hostNetwork=True), sandbox(), running()))
     assert status["podIP"] == "127.9.64.1"
+
+
+def test_a_pod_that_has_failed_does_not_succeed_by_being_deleted() -> None:
+    failed = pod(status={"phase": "Failed", "reason": "DeadlineExceeded"})
+    failed["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    assert status_of(view(failed, sandbox(ready=False), exited(code=0)))["phase"] == "Failed"
+
+
+def test_a_container_s_status_says_how_its_volumes_are_mounted() -> None:
+    mounts = [
+        {"name": "v", "mountPath": "/a", "subPath": "a"},
+        {"name": "v", "mountPath": "/b", "readOnly": True},
+        {"name": "v", "mountPath": "/c", "readOnly": True, "recursiveReadOnly": "IfPossible"},
+    ]
+    of = pod(container_spec(volumeMounts=mounts))
+    status = status_of(view(of, sandbox(), running(recursive_read_only=("/c",))))
+    assert status["containerStatuses"][0]["volumeMounts"] == [
+        {"name": "v", "mountPath": "/a"},
+        {"name": "v", "mountPath": "/b", "readOnly": True, "recursiveReadOnly": "Disabled"},
+        {"name": "v", "mountPath": "/c", "readOnly": True, "recursiveReadOnly": "Enabled"},
+    ]

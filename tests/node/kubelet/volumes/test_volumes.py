@@ -70,6 +70,13 @@ def test_a_config_map_becomes_files(tmp_path: Path) -> None:
     assert (path / "b").read_text() == "2"
 
 
+def test_a_volume_that_fails_keeps_no_other_from_being_updated(tmp_path: Path) -> None:
+    sources = [{"name": name, "configMap": {"name": name}} for name in ("gone", "settings")]
+    with pytest.raises(MissingReferenceError, match='configmap "gone" not found'):
+        volumes(tmp_path).set_up(pod(volumes=sources), SOURCES, FACTS)
+    assert (volumes(tmp_path).directory(UID, "settings") / "a").read_text() == "1"
+
+
 def test_chosen_keys_get_their_own_paths_and_modes(tmp_path: Path) -> None:
     items = [{"key": "a", "path": "conf/x", "mode": 0o400}]
     path = set_up(tmp_path, with_volume(configMap={"name": "settings", "items": items}))
