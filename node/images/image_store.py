@@ -69,13 +69,18 @@ class ImageStore:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self._listed: tuple[bytes, list[Image]] = b"", []
+        """The index as last read, and what it names: blobs never change."""
 
     def images(self) -> list[Image]:
         """All of them, each once whatever its names."""
+        index, (known, images) = self._index_bytes(), self._listed
+        if index == known:
+            return [*images]
         names: dict[str, list[str]] = {}
         entries: dict[str, Descriptor] = {}
         pinned = set()
-        for entry in self._index():
+        for entry in _entries(index):
             found = descriptors.descriptor(entry)
             entries[found.digest] = found
             names.setdefault(found.digest, []).append(entry["annotations"][NAME])
@@ -86,19 +91,21 @@ class ImageStore:
             with contextlib.suppress(FileNotFoundError):  # It is being removed right now.
                 image = self._image(manifest, tuple(names[digest]))
                 images.append(replace(image, pinned=digest in pinned))
+        if len(images) == len(entries):
+            self._listed = index, [*images]
         return images
 
     def find(self, text: str) -> Image | None:
         """By name, by digest in a repository, or by id, with or without `sha256:`."""
-        for image in self.images():
+        images = self.images()
+        for image in images:
             if text.removeprefix("sha256:") == image.id.removeprefix("sha256:"):
                 return image
-            with contextlib.suppress(references.InvalidReference):
-                wanted = references.parse(text)
-                if wanted.digest:
-                    if str(wanted.at(wanted.digest)) in image.digests:
-                        return image
-                elif str(wanted) in image.names:
+        with contextlib.suppress(references.InvalidReference):
+            wanted = references.parse(text)
+            name = str(wanted.at(wanted.digest) if wanted.digest else wanted)
+            for image in images:
+                if name in (image.digests if wanted.digest else image.names):
                     return image
         return None
 
@@ -238,12 +245,11 @@ class ImageStore:
             layers=tuple(self._layer_folders(config.diff_ids)[::-1]),
         )
 
-    def _index(self) -> list[dict[str, Any]]:
+    def _index_bytes(self) -> bytes:
         try:
-            entries: list[dict[str, Any]] = json.loads(self._index_path.read_text())["manifests"]
+            return self._index_path.read_bytes()
         except FileNotFoundError:
-            return []
-        return [entry for entry in entries if NAME in (entry.get("annotations") or {})]
+            return b""
 
     @property
     def _index_path(self) -> Path:
@@ -255,7 +261,7 @@ class ImageStore:
         self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         with (self.folder / ".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            entries = self._index()
+            entries = _entries(self._index_bytes())
             yield entries
             (self.folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}\n')
             document = {"schemaVersion": 2, "mediaType": descriptors.INDEX, "manifests": entries}
@@ -290,6 +296,11 @@ class ImageStore:
                 yield holder
             else:
                 path.unlink(missing_ok=True)
+
+
+def _entries(index: bytes) -> list[dict[str, Any]]:
+    entries: list[dict[str, Any]] = json.loads(index)["manifests"] if index else []
+    return [entry for entry in entries if NAME in (entry.get("annotations") or {})]
 
 
 def _fields(descriptor: Descriptor) -> dict[str, Any]:

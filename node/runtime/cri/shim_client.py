@@ -7,7 +7,6 @@ import os
 import random
 import socket
 from collections.abc import Callable
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -74,14 +73,14 @@ class ShimClient:
         self._disconnected()
 
     async def create_sandbox(self, sandbox_id: str, spec: SandboxSpec) -> None:
-        await self._call("create_sandbox", id=sandbox_id, spec=asdict(spec))
+        await self._call("create_sandbox", id=sandbox_id, spec=spec)
 
     async def delete_sandbox(self, sandbox_id: str) -> None:
         await self._call("delete_sandbox", id=sandbox_id)
 
     async def start_process(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
         """Raises ShimError or ShimGone, as all calls here do."""
-        answer = await self._call("start", id=process_id, spec=asdict(spec))
+        answer = await self._call("start", id=process_id, spec=spec)
         return protocol.record_from_json(answer["process"])
 
     async def stop_process(self, process_id: str, number: int, grace: float) -> ProcessRecord:
@@ -90,7 +89,7 @@ class ShimClient:
 
     async def exec(self, process_id: str, spec: ExecSpec) -> ExecResult:
         """Cancelling this call ends the command."""
-        answer = await self._call("exec", id=process_id, spec=asdict(spec))
+        answer = await self._call("exec", id=process_id, spec=spec)
         return ExecResult(
             exit_code=answer["exit_code"],
             stdout=base64.b64decode(answer["stdout"]),
@@ -106,7 +105,7 @@ class ShimClient:
         Cancelling this call ends the command, as does the end of this process.
         """
         streams = [stdin, stdout, stderr]
-        answer = await self._call_with(streams, "exec", id=process_id, spec=asdict(spec))
+        answer = await self._call_with(streams, "exec", id=process_id, spec=spec)
         exit_code: int = answer["exit_code"]
         return exit_code
 

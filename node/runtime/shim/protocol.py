@@ -213,7 +213,7 @@ class ProcessRecord:
     """Whether it sees mounts of its own."""
 
     def to_json(self) -> dict[str, Any]:
-        return {name: getattr(self, name) for name in self.__slots__}
+        return _fields(self)
 
 
 def record_from_json(values: Any) -> ProcessRecord:
@@ -261,10 +261,15 @@ def exec_from_json(values: dict[str, Any]) -> ExecSpec:
 
 
 def encode(message: dict[str, Any]) -> bytes:
-    body = json.dumps(message, separators=(",", ":")).encode()
+    """Its values may be this module's dataclasses, which `asdict` would take long to copy."""
+    body = json.dumps(message, separators=(",", ":"), default=_fields).encode()
     if len(body) > FRAME_LIMIT:
         raise ProtocolError(f"a message of {len(body)} bytes is longer than {FRAME_LIMIT}")
     return _LENGTH.pack(len(body)) + body
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    return {name: getattr(value, name) for name in value.__slots__}
 
 
 def body_size(header: bytes) -> int:

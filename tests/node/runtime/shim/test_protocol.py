@@ -27,7 +27,7 @@ def test_everything_survives_the_wire() -> None:
         user=5,
         groups=(1,),
     )
-    assert protocol.spec_from_json(through(asdict(spec))) == spec
+    assert protocol.spec_from_json(through({"spec": spec})["spec"]) == spec
     beside = ExecSpec(("true",), {}, "/", 1.5)
     assert protocol.exec_from_json(through(asdict(beside))) == beside
     assert protocol.record_from_json(through(RECORD.to_json())) == RECORD
