@@ -72,6 +72,7 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         recursive_read_only=tuple(
             each.container_path for each in status.mounts if each.recursive_read_only
         ),
+        has_stop_signal=bool(status.stop_signal),
         reason=status.reason,
         message=status.message,
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),

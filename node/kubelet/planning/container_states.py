@@ -146,7 +146,8 @@ def _applied(spec: Object, current: Container) -> Object:
             recursive = posixpath.join("/", entry["mountPath"]) in current.recursive_read_only
             mount |= {"readOnly": True, "recursiveReadOnly": "Enabled" if recursive else "Disabled"}
         mounts.append(mount)
-    fields = {"volumeMounts": mounts, "stopSignal": (spec.get("lifecycle") or {}).get("stopSignal")}
+    signal = current.has_stop_signal and (spec.get("lifecycle") or {}).get("stopSignal")
+    fields = {"volumeMounts": mounts, "stopSignal": signal}
     return {name: value for name, value in fields.items() if value}
 
 

@@ -53,6 +53,8 @@ class Container:
     """Ids of the images that it has as volumes."""
     recursive_read_only: tuple[str, ...] = ()
     """Paths of its mounts that are read-only with all mounts below them."""
+    has_stop_signal: bool = False
+    """The runtime knows CRI's field for it; an older one ignores `lifecycle.stopSignal`."""
     reason: str = ""
     """The runtime's reason for its end: `Completed`, `Error`, `OOMKilled`."""
     message: str = ""
