@@ -45,8 +45,9 @@ class Puller:
         The error is that of the last mirror or registry that answered, if any did.
         """
         loop = asyncio.get_running_loop()
-        # aiohttp's own context has no authorities in a process of the fork server.
-        self._tls = self._tls or await loop.run_in_executor(None, verifying_context)
+        if self._tls is None:  # aiohttp's own has no authorities in a process of the fork server.
+            context = await loop.run_in_executor(None, verifying_context)
+            self._tls = context
         with self._store.fetching():
             async with aiohttp.ClientSession(
                 connector=aiohttp.TCPConnector(ssl=self._tls), timeout=self._timeout, trust_env=True
