@@ -37,8 +37,24 @@ restart-rule:
 memory:
   pod: {volumes: [{name: v, emptyDir: {medium: Memory}}]}
   container: {volumeMounts: [{name: v, mountPath: /v}]}
-  script: stat -f -c %T /v
-  prints: tmpfs
+  script: echo $(stat -f -c %T /v) $(stat -c %a /v)
+  prints: tmpfs 1777
+out-of-memory:
+  needs: root
+  container: {resources: {limits: {memory: 32Mi}}}
+  script: sleep 1; exec dd if=/dev/zero of=/dev/null bs=200M count=1
+  status: {exitCode: 137, reason: OOMKilled}
+stop-signal:
+  needs: podling  # or a newer containerd than Debian's
+  pod: {os: {name: linux}}
+  container:
+    lifecycle: {stopSignal: SIGUSR1}
+    livenessProbe: {exec: {command: [test, "!", -e, /tmp/trapped]}, periodSeconds: 1, timeoutSeconds: 30}
+  script: trap 'exit 10' USR1; touch /tmp/trapped; sleep 600 & wait
+  status: {exitCode: 10, stopSignal: SIGUSR1}
+unused-volume:
+  pod: {volumes: [{name: v, secret: {secretName: absent}}]}
+  status: {exitCode: 0}
 nested-volumes:
   pod:
     volumes:

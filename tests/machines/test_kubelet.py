@@ -110,6 +110,10 @@ def until(machine: Machine, line: str) -> None:
 def check_cases(machine: Machine, *has: str) -> None:
     cases = {name: case for name, case in CASES.items() if case.get("needs") in (None, *has)}
     machine.apply(*(pod_of(name, case) for name, case in cases.items()))
+    check_outcomes(machine, cases)
+
+
+def check_outcomes(machine: Machine, cases: Object) -> None:
     get = f"podling kubectl get pods {' '.join(cases)}"
     until(machine, f"! {get} -o jsonpath={{..phase}} | grep -e Pending -e Running")
     for name, pod in zip(cases, json.loads(machine(f"{get} -o json"))["items"], strict=True):
@@ -131,6 +135,51 @@ def check_debugging_and_forced_deletion(machine: Machine) -> None:
     until(machine, "podling kubectl logs stubborn -c debug | grep 'sleep 601'")
     machine("podling kubectl delete pod stubborn --force --grace-period=0")
     until(machine, "! pgrep -f 'sleep 60[1]'")
+
+
+def check_attach_and_port_forward(machine: Machine) -> None:
+    script = 'httpd -p 8080 -h /www; touch /tmp/up; read line; echo "got $line"; sleep 2'
+    machine.apply(pod_of("served", {"script": script, "container": {"stdin": True}}))
+    until(machine, "podling kubectl exec served -- ls /tmp/up")
+    machine("podling kubectl port-forward served 9080:8080 >forward.log 2>&1 & echo $! >forward")
+    until(machine, "busybox wget -Y off -qO- http://127.0.0.1:9080 | grep hello")
+    machine("kill $(cat forward)")
+    assert "got it" in machine("(echo it; sleep 2) | podling kubectl attach -i served")
+
+
+def test_pods_share_the_node_s_ipc_and_mounts_if_they_ask(machine: Machine) -> None:
+    machine.root("mount --make-rshared /")
+    machine("mkdir /run/shared && cd /run/shared && mkdir before later from-pod")
+    machine("mount -t tmpfs none /run/shared/before && podling up --replicas 1 --nodes 1")
+    ipc, volume = "readlink /proc/self/ns/ipc", {"name": "v", "hostPath": {"path": "/run/shared"}}
+
+    def case(script: str, prints: str, privileged: bool = False, **mount: object) -> Object:
+        container = {
+            "volumeMounts": [{"name": "v", "mountPath": "/v", **mount}],
+            "securityContext": {"privileged": privileged},
+        }
+        pod = {"volumes": [volume]}
+        return {"script": script, "prints": prints, "pod": pod, "container": container}
+
+    write = "touch /v/before/x 2>/dev/null && echo wrote || echo refused"
+    later = "touch /v/waits; until cat /v/later/x 2>/dev/null; do sleep 0.1; done"
+    mount = "mount -t tmpfs none /v/from-pod && echo pod >/v/from-pod/x"
+    cases = {
+        "host-ipc": {"pod": {"hostIPC": True}, "script": ipc, "prints": machine(ipc).strip()},
+        "own-ipc": {"script": f"{ipc} | grep -cF '{machine(ipc).strip()}'", "prints": "0"},
+        "read-only": case(write, "wrote", readOnly=True),
+        "recursive": case(write, "refused", readOnly=True, recursiveReadOnly="IfPossible"),
+        "to-container": case(later, "node", mountPropagation="HostToContainer"),
+        "both-ways": case(mount, "", privileged=True, mountPropagation="Bidirectional"),
+    }
+    machine.apply(*(pod_of(name, each) for name, each in cases.items()))
+    until(machine, "test -e /run/shared/waits")
+    machine("mount -t tmpfs none /run/shared/later && echo node >/run/shared/later/x")
+    check_outcomes(machine, cases)
+    assert machine("cat /run/shared/from-pod/x") == "pod\n"
+    modes = machine("podling kubectl get pod recursive -o jsonpath={.status..recursiveReadOnly}")
+    assert modes == "Enabled Disabled"  # The second is its token's.
+    machine("podling down --purge")
 
 
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)
@@ -155,6 +204,7 @@ def test_pods_on_containerd(containerd: Machine) -> None:
     until(machine, "podling kubectl get nodes -o wide | grep 'NotReady.*containerd://'")
     machine.apply(pod_of("cni", installer))
     check_cases(machine, "root")
+    check_attach_and_port_forward(machine)
     check_debugging_and_forced_deletion(machine)
 
     talker = {"script": "trap exit TERM; while seq 1000; do sleep 0.2; done"}
