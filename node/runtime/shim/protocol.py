@@ -23,7 +23,7 @@ import struct
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-VERSION = 6
+VERSION = 7
 """Raised with every change that an older side would misread; both sides refuse another's."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
@@ -109,6 +109,8 @@ class Root:
     """It has all of the node's devices, and may write to /sys."""
     masked_paths: tuple[str, ...] = ()
     read_only_paths: tuple[str, ...] = ()
+    writable_paths: tuple[str, ...] = ()
+    """Directories to which `read_only` does not apply."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,7 +213,7 @@ class ProcessRecord:
     """Whether it sees mounts of its own."""
 
     def to_json(self) -> dict[str, Any]:
-        return {name: getattr(self, name) for name in self.__slots__}
+        return _fields(self)
 
 
 def record_from_json(values: Any) -> ProcessRecord:
@@ -259,10 +261,15 @@ def exec_from_json(values: dict[str, Any]) -> ExecSpec:
 
 
 def encode(message: dict[str, Any]) -> bytes:
-    body = json.dumps(message, separators=(",", ":")).encode()
+    """Its values may be this module's dataclasses, which `asdict` would take long to copy."""
+    body = json.dumps(message, separators=(",", ":"), default=_fields).encode()
     if len(body) > FRAME_LIMIT:
         raise ProtocolError(f"a message of {len(body)} bytes is longer than {FRAME_LIMIT}")
     return _LENGTH.pack(len(body)) + body
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    return {name: getattr(value, name) for name in value.__slots__}
 
 
 def body_size(header: bytes) -> int:
