@@ -4,7 +4,7 @@
 | --- | --- |
 | in the store, and the level is not `process` | sees the image's files, and runs what it says |
 | mapped by `podling image map` | runs that program of the node |
-| `pause`, or `busybox` or `python` without a tag; no mirror | runs programs of the node, at once |
+| `pause`, `busybox` or `python` without a tag; no mirror of `*` | runs programs of the node |
 | an official image, and the node is not root | the same: those images change users as they start |
 | any other, and the level is not `process` | makes the kubelet pull it |
 
@@ -134,7 +134,6 @@ class ContainerImages:
             if not record.argv:
                 raise CriError("invalid_argument", "no command specified")
             record.image = _container_image(image, config)
-            _add_volumes(image, config, directory)
             return
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
@@ -168,9 +167,10 @@ class ContainerImages:
         if not self._has_roots(level) or self._programs.mapped(name):
             return False
         official = self._programs.official(name)
-        if official is None or self._puller.mirror:
+        if official is None:
             return True
-        return os.getuid() == 0 and official.name != "pause" and name not in ("busybox", "python")
+        at_once = official.name == "pause" or name in ("busybox", "python")
+        return os.getuid() == 0 and (not at_once or self._puller.settings.mirrors_all)
 
     def _layers(self, mount: cri.Mount, level: str) -> list[str]:
         """Of an image volume; notes the image's id in `mount`."""
@@ -186,6 +186,7 @@ class ContainerImages:
 
 
 def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImage:
+    container_process.stop_signal(config, image.config.stop_signal)  # Else it could not be stopped.
     try:
         user = users.find_user(
             image.layers, container_process.user_name(config) or image.config.user
@@ -199,19 +200,8 @@ def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImag
         image.config.working_directory,
         image.config.stop_signal,
         user,
+        image.config.volumes,
     )
-
-
-def _add_volumes(image: Image, config: cri.ContainerConfig, directory: Path) -> None:
-    """What the image declares as a VOLUME is writable also in a read-only root file system."""
-    if not config.linux.security_context.readonly_rootfs:
-        return
-    for number, target in enumerate(image.config.volumes):
-        if not any(Path(target).is_relative_to(mount.container_path) for mount in config.mounts):
-            source = directory / str(number)
-            source.mkdir(parents=True)
-            source.chmod(0o777)
-            config.mounts.add(container_path=target, host_path=str(source))
 
 
 def _unexpired(reasons: dict[str, tuple[float, str]], key: str) -> str:
