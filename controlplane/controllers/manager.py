@@ -209,7 +209,8 @@ class ControllerManager:
         grace, partitions = self._config.node_monitor_grace_period, self._config.partitions
         lifecycle = context.named("node-controller")
         eviction = context.named("taint-eviction-controller")
-        yield "node-lifecycle", NodeLifecycleController(lifecycle, workers, grace)
+        monitor = NodeLifecycleController(lifecycle, workers, grace, partitions=partitions)
+        yield "node-lifecycle", monitor
         yield "taint-eviction", TaintEvictionController(eviction, workers, partitions=partitions)
         if self._provider is not None:
             yield "cloud-node", CloudNodeController(context, self._provider)

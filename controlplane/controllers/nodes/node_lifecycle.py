@@ -5,8 +5,8 @@
 
 Silence is measured by our own steady clock from the last renewal that we saw, so that clocks of
 machines need not agree. Before a node is declared silent its lease is read once more: this process
-may have been the one that stood still. While every node is silent (it is more likely that we were
-cut off) no pod is evicted. A lease that lasts longer than the grace period is given its time.
+may have been the one that stood still. While too many nodes are unhealthy (it is more likely that we
+were cut off) no pod is evicted. A lease that lasts longer than the grace period is given its time.
 Source: the Kubernetes document "Nodes: heartbeats", pkg/controller/nodelifecycle.
 """
 
@@ -32,6 +32,8 @@ log = logging.getLogger(__name__)
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_DURATION_MAX = 3600
 """Seconds; no node is believed to be alive for longer without a renewal."""
+UNHEALTHY_THRESHOLD = 0.55
+"""The share of nodes, as --unhealthy-zone-threshold."""
 _REPORTED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 _SILENT = "Kubelet stopped posting node status."
 _NEVER = "Kubelet never posted node status."
@@ -61,6 +63,16 @@ def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePla
     )
 
 
+def may_evict(unhealthy: int, nodes: int, *, partitions: bool) -> bool:
+    """Whether pods are to leave the `unhealthy` of so many `nodes`.
+
+    Without `partitions` a silent node is dead, however many are, and any other may take its pods.
+    """
+    if partitions and unhealthy > 2 and unhealthy / max(1, nodes) >= UNHEALTHY_THRESHOLD:
+        return False
+    return unhealthy < nodes
+
+
 def _unknown(listed: list[Object], type_: str, now: float) -> list[Object]:
     known = conditions.find(listed, type_)
     if known is not None and known.get("status") == "Unknown":
@@ -76,11 +88,14 @@ class NodeLifecycleController:
 
     name = "node-lifecycle"
 
-    def __init__(self, context: ControllerContext, workers: int, grace: float) -> None:
+    def __init__(
+        self, context: ControllerContext, workers: int, grace: float, *, partitions: bool
+    ) -> None:
         """`grace`: seconds without a renewal after which a node counts as silent."""
         self._context = context
         self._client = context.client
         self._grace = grace
+        self._partitions = partitions
         self._nodes = context.informers.informer(kinds.NODE)
         self._leases = context.informers.informer(kinds.LEASE)
         self._pods = context.informers.informer(kinds.POD)
@@ -91,6 +106,8 @@ class NodeLifecycleController:
         self._durations: dict[str, int] = {}
         self._evicting = True
         self._silent: set[str] = set()
+        #: Nodes that are silent or not ready.
+        self._unhealthy: set[str] = set()
         #: Silent nodes whose Ready=Unknown was seen: any later change is their kubelet's.
         self._declared: set[str] = set()
         self._reconciler = Reconciler(
@@ -154,13 +171,14 @@ class NodeLifecycleController:
             self._durations.pop(key, None)
             self._silent.discard(key)
             self._declared.discard(key)
+            self._unhealthy.discard(key)
             return DONE
         remaining = self._remaining(key)
         if remaining <= 0 and not await self._is_heard_after_all(key):
             self._became_silent(key)
         else:
             self._became_audible(key)
-        self._decide_eviction()
+        self._decide_eviction(node)
         await self._apply(node, silent=key in self._silent)
         return RequeueAfter(max(self._remaining(key), self._grace_of(key) / 4))
 
@@ -183,9 +201,13 @@ class NodeLifecycleController:
             self._silent.discard(name)
             self._declared.discard(name)
 
-    def _decide_eviction(self) -> None:
-        """Whether to evict depends on all nodes together."""
-        evicting = len(self._silent) < len(self._nodes)
+    def _decide_eviction(self, node: Object) -> None:
+        """Whether to evict depends on all nodes together, of which this one may have changed."""
+        if meta.name(node) in self._silent or taints.ready_status(node) != "True":
+            self._unhealthy.add(meta.name(node))
+        else:
+            self._unhealthy.discard(meta.name(node))
+        evicting = may_evict(len(self._unhealthy), len(self._nodes), partitions=self._partitions)
         if evicting != self._evicting:
             self._evicting = evicting
             names = self._nodes.keys()

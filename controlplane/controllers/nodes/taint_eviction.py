@@ -16,7 +16,7 @@ from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
-from podling.kube.objects import meta, timestamps
+from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
 
@@ -52,8 +52,15 @@ def plan_eviction(
         return Eviction(max(0.0, due - now), force=True)
     if not evicting or pod_state.is_finished(pod):
         return None
-    time = taints.eviction_time(tolerations(pod.get("spec") or {}), evicting, noticed)
+    accepted = tolerations(pod.get("spec") or {})
+    time = taints.eviction_time(accepted, evicting, noticed, _arrival(pod))
     return None if time is None else Eviction(max(0.0, time - now), force)
+
+
+def _arrival(pod: Object) -> float:
+    """When the pod was bound to its node, or created there."""
+    bound = (conditions.of(pod, "PodScheduled") or {}).get("lastTransitionTime")
+    return timestamps.parse_time(bound or meta.metadata(pod)["creationTimestamp"])
 
 
 class TaintEvictionController:

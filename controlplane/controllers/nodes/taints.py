@@ -17,6 +17,9 @@ DISK_PRESSURE = "node.kubernetes.io/disk-pressure"
 PID_PRESSURE = "node.kubernetes.io/pid-pressure"
 NETWORK_UNAVAILABLE = "node.kubernetes.io/network-unavailable"
 
+SHORTEST_STAY = 5
+"""Seconds, of a pod that came after the taint: its successor may be tied to the node as well."""
+
 #: Condition -> the taint it brings while it is True.
 _PRESSURES = {
     "MemoryPressure": MEMORY_PRESSURE,
@@ -73,21 +76,24 @@ def _due(node: Object, *, evict: bool) -> list[tuple[str, str]]:
 
 
 def eviction_time(
-    tolerations: Sequence[Toleration], evicting: Sequence[Object], noticed: float
+    tolerations: Sequence[Toleration], evicting: Sequence[Object], noticed: float, arrived: float
 ) -> float | None:
     """When a pod must leave a node with these NoExecute taints, in seconds since the Unix epoch.
 
     None: never. A toleration without seconds holds for ever, one with 0 or less not at all. Taints
-    that people set do not say since when; for them it counts from when they were `noticed`.
+    that people set do not say since when; for them it counts from when they were `noticed`. A pod that
+    `arrived` after a taint counts from then.
     """
     times = []
     for taint in evicting:
         matching = [one for one in tolerations if one.tolerates(taint)]
-        if not matching:
-            return noticed
-        seconds = [one.seconds for one in matching if one.seconds is not None]
-        if seconds:
-            added = taint.get("timeAdded")
-            since = timestamps.parse_time(added) if added else noticed
-            times.append(since + max(0, min(seconds)))
+        seconds = [one.seconds for one in matching if one.seconds is not None] if matching else [0]
+        if not seconds:
+            continue
+        added = taint.get("timeAdded")
+        since = timestamps.parse_time(added) if added else noticed
+        if added and arrived > since:
+            times.append(arrived + max(SHORTEST_STAY, min(seconds)))
+        else:
+            times.append(since + max(0, min(seconds)) if matching else noticed)
     return min(times, default=None)

@@ -2,6 +2,7 @@ import asyncio
 
 from podling.kube import kinds
 from podling.kube.objects import conditions
+from podling.kube.objects.node_selection import NO_EXECUTE, taints_of
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import simulated
 
@@ -24,3 +25,16 @@ async def test_a_lease_that_lasts_longer_than_the_grace_period_is_given_its_time
     assert await ready() == "True"
     await asyncio.sleep(20)
     assert await ready() == "Unknown"
+
+
+@simulated(nodes=0)
+async def test_nobody_is_evicted_while_no_node_is_ready(user: User) -> None:
+    def evicts() -> bool:
+        return bool(taints_of(user.state.get(kinds.NODE, "broken"), NO_EXECUTE))
+
+    for name, ready in (("broken", "False"), ("well", "True")):
+        assert not evicts()
+        status = {"conditions": [{"type": "Ready", "status": ready}]}
+        await user.create(kinds.NODE, name, status=status)
+        await asyncio.sleep(10)
+    assert evicts()

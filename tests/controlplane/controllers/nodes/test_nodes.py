@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.controllers.nodes import taints
+from podling.controlplane.controllers.nodes import node_lifecycle, taints
 from podling.controlplane.controllers.nodes.node_ipam import Range, plan_network
 from podling.controlplane.controllers.nodes.node_lifecycle import plan_node
 from podling.controlplane.controllers.nodes.taint_eviction import plan_eviction
@@ -93,6 +93,38 @@ def test_a_pod_stays_as_long_as_it_tolerates(victim: Object, seconds: float | No
     found = plan_eviction(victim, node(taints=[UNREACHABLE]), NOW, NOW)
     assert (None if found is None else found.after) == seconds
     assert found is None or found.force
+
+
+@pytest.mark.parametrize(("tolerated", "seconds"), [(300, 299.0), (0, 4.0)])
+@pytest.mark.parametrize("bound", [False, True])
+def test_a_pod_that_came_after_the_taint_counts_from_its_arrival(
+    tolerated: int, seconds: float, bound: bool
+) -> None:
+    late, came = tolerating(tolerated), NOW + 1000
+    if bound:
+        late["status"]["conditions"] = conditions.set_condition(
+            (), "PodScheduled", "True", now=came
+        )
+    else:
+        late["metadata"]["creationTimestamp"] = timestamps.format_time(came)
+    assert plan_eviction(late, node(taints=[UNREACHABLE]), came + 1, came).after == seconds
+
+
+@pytest.mark.parametrize(
+    ("unhealthy", "nodes", "local", "over_machines"),
+    [
+        (1, 1, False, False),
+        (2, 3, True, True),
+        (3, 6, True, True),
+        (3, 5, True, False),
+        (5, 5, False, False),
+    ],
+)
+def test_eviction_stops_when_too_many_nodes_are_unhealthy(
+    unhealthy: int, nodes: int, local: bool, over_machines: bool
+) -> None:
+    assert node_lifecycle.may_evict(unhealthy, nodes, partitions=False) is local
+    assert node_lifecycle.may_evict(unhealthy, nodes, partitions=True) is over_machines
 
 
 @pytest.mark.parametrize("fenced", [False, True])
