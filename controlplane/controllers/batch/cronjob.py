@@ -135,19 +135,28 @@ class CronJobController(Controller):
         """The status, with what has become of the Jobs."""
         status = dict(cron_job.get("status") or {})
         active = {one["uid"] for one in status.pop("active", ())}
-        running = [job for job in jobs if not job_pods.is_finished(job)]
+        running = []
         for job in jobs:
-            if job not in running and meta.uid(job) in active:
-                listed = (job.get("status") or {}).get("conditions")
-                how = "Complete" if conditions.is_true(listed, job_pods.COMPLETE) else "Failed"
-                text = f"Saw completed job: {meta.name(job)}, condition: {how}"
-                self.context.recorder.event(cron_job, NORMAL, "SawCompletedJob", text)
+            if job_pods.is_finished(job):
+                if meta.uid(job) in active:
+                    self._record_end(cron_job, job)
+            # By the annotation: of a controller that died before it wrote the status.
+            elif meta.uid(job) in active or SCHEDULED_AT in meta.annotations(job):
+                running.append(job)
+            else:
+                text = f"Saw a job that the controller did not create or forgot: {meta.name(job)}"
+                self.context.recorder.event(cron_job, WARNING, "UnexpectedJob", text)
         if running:
             status["active"] = [_reference(job) for job in running]
         ends = [(job.get("status") or {}).get("completionTime") for job in jobs]
         if last := max(filter(None, (*ends, status.get("lastSuccessfulTime"))), default=None):
             status["lastSuccessfulTime"] = last
         return status
+
+    def _record_end(self, cron_job: Object, job: Object) -> None:
+        how = "Complete" if conditions.status_of(job, job_pods.COMPLETE) == "True" else "Failed"
+        text = f"Saw completed job: {meta.name(job)}, condition: {how}"
+        self.context.recorder.event(cron_job, NORMAL, "SawCompletedJob", text)
 
     async def _clean_up(self, cron_job: Object, jobs: Sequence[Object]) -> None:
         """Delete the oldest finished Jobs beyond the limits."""

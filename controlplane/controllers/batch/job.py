@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from podling.controlplane.controllers import batches, indexes
 from podling.controlplane.controllers.batch import job_pods, job_tally
+from podling.controlplane.controllers.batch.job_backoff import Streak
 from podling.controlplane.controllers.batch.job_pods import JobPlan
 from podling.controlplane.controllers.batch.job_tally import FINALIZER, INDEX, Tally
 from podling.controlplane.controllers.context import ControllerContext
@@ -38,6 +39,8 @@ class JobController(Controller):
         """`backoff`: seconds until the first failed pod is replaced."""
         super().__init__(context, kinds.JOB, owns=(kinds.POD,), workers=workers)
         self._backoff = backoff
+        self._streaks: dict[str, tuple[str, Streak]] = {}
+        """By key, with the uid of the Job."""
         self._pods = PodControl(context, kinds.JOB)
         self._pods.pods.add_index(TRACKED_INDEX, by_tracking_job)
         self.also(self._pods.pods, by_tracking_job)
@@ -46,6 +49,8 @@ class JobController(Controller):
     async def reconcile(self, key: str) -> Result:
         job = self.owners.get(key)
         await self._release(self._orphans(key, job))
+        if job is None or job_pods.is_finished(job):
+            self._streaks.pop(key, None)
         if job is None:
             self._pods.writes.forget(key)
             return DONE
@@ -56,9 +61,12 @@ class JobController(Controller):
             await self._release(held)
             return await self._expire(job)
         behind = self._pods.writes.behind(key)
-        pods = await self._confirm(job, await self._pods.claim(job))
-        now = self.context.clock()
-        plan = job_pods.plan_job(job, pods, now, self._backoff, bool(behind))
+        pods, now = await self._pods.claim(job), self.context.clock()
+        pods = await self._confirm(pods, job_pods.to_count(job, pods, now))
+        uid, streak = self._streaks.get(key, ("", Streak()))
+        streak = streak if uid == meta.uid(job) else Streak()
+        plan = job_pods.plan_job(job, pods, now, self._backoff, bool(behind), streak)
+        self._streaks[key] = meta.uid(job), plan.streak
         if await self.write_status(job, plan.status):
             self._record_changes(job, plan.status)
         await self._release(plan.release)
@@ -66,12 +74,11 @@ class JobController(Controller):
         waits = [one for one in (behind, plan.wait) if one]
         return RequeueAfter(min(waits)) if waits else DONE
 
-    async def _confirm(self, job: Object, pods: Sequence[Object]) -> list[Object]:
-        """The pods, with the newest state of each that is to be counted now.
+    async def _confirm(self, pods: Sequence[Object], ended: Sequence[Object]) -> list[Object]:
+        """The pods, with the newest state of each that has `ended` and is to be counted now.
 
         The cached one may be from before the pod was counted and its finalizer taken away.
         """
-        tally = Tally(job, pods)
         newest: dict[str, Object | None] = {}
 
         async def look(pod: Object) -> None:
@@ -82,7 +89,6 @@ class JobController(Controller):
                 found = {}
             newest[meta.uid(pod)] = found if meta.uid(found) == meta.uid(pod) else None
 
-        ended = [*tally.succeeded, *tally.failed]
         for start in range(0, len(ended), AT_A_TIME):
             failure = await batches.all_of(ended[start : start + AT_A_TIME], look, self.name)
             if failure is not None:

@@ -16,8 +16,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from podling.controlplane.controllers import pod_ranking, pod_state
-from podling.controlplane.controllers.batch import job_policies
-from podling.controlplane.controllers.batch.job_policies import FAIL_JOB
+from podling.controlplane.controllers.batch import job_backoff, job_policies
+from podling.controlplane.controllers.batch.job_backoff import Streak
+from podling.controlplane.controllers.batch.job_policies import FAIL_JOB, IGNORE
 from podling.controlplane.controllers.batch.job_tally import (
     Tally,
     all_failures,
@@ -29,7 +30,6 @@ from podling.kube.objects.meta import Object
 
 BURST = 500
 """The most pods that are created or deleted in one go."""
-BACKOFF_CAP = 600.0
 
 SUCCEEDING, COMPLETE = "SuccessCriteriaMet", "Complete"
 FAILING, FAILED = "FailureTarget", "Failed"
@@ -55,6 +55,8 @@ class JobPlan:
 
     status: Object
     """Written first, if it has changed."""
+    streak: Streak
+    """To be remembered for the next plan."""
     release: list[Object] = field(default_factory=list)
     """Pods that are counted in the status, whose finalizer can go."""
     delete: list[Object] = field(default_factory=list)
@@ -69,8 +71,14 @@ def is_finished(job: Object) -> bool:
     return conditions.is_true(listed, COMPLETE) or conditions.is_true(listed, FAILED)
 
 
+def to_count(job: Object, pods: Sequence[Object], now: float) -> list[Object]:
+    """The pods that a plan would count now."""
+    tally = Tally(job, pods)
+    return [*tally.succeeded, *tally.failed, *_killed(tally, _early_end(job, tally, now))]
+
+
 def plan_job(
-    job: Object, pods: Sequence[Object], now: float, backoff: float, behind: bool
+    job: Object, pods: Sequence[Object], now: float, backoff: float, behind: bool, streak: Streak
 ) -> JobPlan:
     """`backoff`: seconds before the pod after the first failure; doubles with each further one.
 
@@ -78,8 +86,8 @@ def plan_job(
     """
     tally = Tally(job, pods)
     status = _begun(job, now)
-    plan = JobPlan(status)
-    end = _known_end(job) or _failure(job, tally, now) or _success_by_policy(job, tally)
+    plan = JobPlan(status, streak.including(tally))
+    end = _early_end(job, tally, now)
     if end is not None:
         plan.delete = list(tally.active)
     elif not behind and not meta.is_deleting(job):
@@ -99,6 +107,18 @@ def _begun(job: Object, now: float) -> Object:
     return status
 
 
+def _early_end(job: Object, tally: Tally, now: float) -> End | None:
+    """An end that does not wait for the active pods."""
+    return _known_end(job) or _failure(job, tally, now) or _success_by_policy(job, tally)
+
+
+def _killed(tally: Tally, end: End | None) -> list[Object]:
+    """The pods that fail with their Job, however they exit."""
+    if end is None or end.type != FAILING:
+        return []
+    return [pod for pod in tally.unended if job_policies.judge(tally.job, pod).action != IGNORE]
+
+
 def _known_end(job: Object) -> End | None:
     """What was decided before holds."""
     listed = (job.get("status") or {}).get("conditions")
@@ -110,7 +130,7 @@ def _known_end(job: Object) -> End | None:
 
 
 def _failure(job: Object, tally: Tally, now: float) -> End | None:
-    spec, status = job["spec"], job.get("status") or {}
+    spec = job["spec"]
     for pod in tally.pods:
         if spec.get("podFailurePolicy") and tally.is_failed(pod):
             verdict = job_policies.judge(job, pod)
@@ -119,7 +139,7 @@ def _failure(job: Object, tally: Tally, now: float) -> End | None:
     if tally.failures > spec.get("backoffLimit", 6) or _restarted_too_often(job, tally):
         text = "Job has reached the specified backoff limit"
         return End(FAILING, "BackoffLimitExceeded", text)
-    left = _until_deadline(job, status, now)
+    left = _until_deadline(job, _begun(job, now), now)
     if left is not None and left <= 0:
         text = "Job was active longer than specified deadline"
         return End(FAILING, "DeadlineExceeded", text)
@@ -136,7 +156,7 @@ def _failure(job: Object, tally: Tally, now: float) -> End | None:
 def _until_deadline(job: Object, status: Object, now: float) -> float | None:
     """Seconds that the Job may still be active; None: it has no deadline, or is not active."""
     deadline, started = job["spec"].get("activeDeadlineSeconds"), status.get("startTime")
-    if not deadline or not started or job["spec"].get("suspend"):
+    if deadline is None or not started or job["spec"].get("suspend"):
         return None
     return float(timestamps.parse_time(started) + deadline - now)
 
@@ -187,7 +207,7 @@ def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float
     if missing <= 0:
         return
     per_index = spec.get("backoffLimitPerIndex") is not None
-    if not per_index and (wait := _wait_after_failures(tally, now, backoff)):
+    if not per_index and (wait := plan.streak.wait(now, backoff)):
         plan.wait = wait
         return
     if not tally.is_indexed:
@@ -198,7 +218,7 @@ def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float
         last = tally.to_replace.get(index)
         count = 0 if last is None else all_failures(last) + 1
         since = 0.0 if last is None else pod_state.finished_at(last)
-        if wait := _remaining(count, since, now, backoff):
+        if wait := job_backoff.remaining(count, since, now, backoff):
             waits.append(wait)
         else:
             plan.create.append(index)
@@ -228,21 +248,6 @@ def _pending_indexes(tally: Tally, count: int) -> list[int]:
     return [index for index, _ in zip(pending, range(count), strict=False)]
 
 
-def _wait_after_failures(tally: Tally, now: float, backoff: float) -> float:
-    """Longer with every failure since the last success."""
-    succeeded = (p for p in tally.pods if pod_state.phase(p) == "Succeeded")
-    last = max(map(pod_state.finished_at, succeeded), default=0.0)
-    failed = [pod_state.finished_at(pod) for pod in tally.pods if tally.is_failed(pod)]
-    since = [time for time in failed if time > last]
-    return _remaining(len(since), max(since, default=0.0), now, backoff)
-
-
-def _remaining(failures: int, last: float, now: float, backoff: float) -> float:
-    if not failures:
-        return 0.0
-    return max(0.0, last + min(BACKOFF_CAP, backoff * 2.0 ** min(failures - 1, 20)) - now)
-
-
 def _account(plan: JobPlan, tally: Tally, end: End | None) -> None:
     """Count what has ended; see the module's text."""
     status, lists = plan.status, {}
@@ -254,7 +259,7 @@ def _account(plan: JobPlan, tally: Tally, end: End | None) -> None:
         lists["succeeded"] += map(meta.uid, tally.succeeded)
     waiting = {meta.uid(pod) for pod in tally.to_replace.values()} if end is None else set()
     counted = [pod for pod in tally.counted_failures if meta.uid(pod) not in waiting]
-    lists["failed"] += map(meta.uid, counted)
+    lists["failed"] += map(meta.uid, (*counted, *_killed(tally, end)))
     over = end is not None or meta.is_deleting(tally.job)
     # What is deleted because the Job was suspended or scaled down has not failed.
     surplus = {meta.uid(pod) for pod in plan.delete}

@@ -39,6 +39,9 @@ class Tally:
         self.succeeded = [pod for pod in fresh if pod_state.phase(pod) == "Succeeded"]
         self.failed = [pod for pod in fresh if self.is_failed(pod)]
         """Like `succeeded`, those that are in no counter and no list of the status yet."""
+        self.unended = [
+            pod for pod in fresh if not pod_state.is_finished(pod) and not self.is_failed(pod)
+        ]
 
     def counts(self, pod: Object) -> bool:
         """Whether its completion index is one of the Job's."""

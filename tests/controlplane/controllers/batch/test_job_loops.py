@@ -75,3 +75,43 @@ async def test_a_success_policy_ends_a_job_early(user: User) -> None:
     await user.create(JOB, "work", spec)
     await user.until_condition(JOB, "work", "Complete")
     assert user.state.get(JOB, "work")["status"]["completedIndexes"] == "0,1"
+
+
+@pytest.mark.parametrize("policy", ["Forbid", "Replace"])
+@simulated()
+async def test_a_job_started_by_hand_is_not_one_of_the_active(user: User, policy: str) -> None:
+    spec = specs.cron_job("* * * * *", concurrencyPolicy=policy)
+    owner = meta.controller_reference(await user.create(CRON_JOB, "often", spec))
+    await user.create(JOB, "manual", specs.job(HOUR), metadata={"ownerReferences": [owner]})
+    await asyncio.sleep(90)
+    assert starts(user, "often") == ["00:01:00Z"]
+    assert user.state.get(JOB, "manual")
+    assert "active" not in user.state.get(CRON_JOB, "often")["status"]
+    assert events(user, "often", "UnexpectedJob")
+
+
+@pytest.mark.parametrize(("deadline", "failed"), [(30, 3), (0, 0)])
+@pytest.mark.parametrize("replaced", ["Failed", "TerminatingOrFailed"])
+@simulated()
+async def test_the_pods_that_a_deadline_ends_have_failed(
+    user: User, deadline: int, failed: int, replaced: str
+) -> None:
+    spec = specs.job(HOUR, parallelism=3, podReplacementPolicy=replaced)
+    await user.create(JOB, "work", spec | {"activeDeadlineSeconds": deadline})
+    await user.until_condition(JOB, "work", "Failed")
+    assert user.state.get(JOB, "work")["status"].get("failed", 0) == failed
+    await user.until_count(POD, "work", 0)
+
+
+@simulated()
+async def test_the_back_off_grows_although_the_failed_pods_are_gone(user: User) -> None:
+    ignore = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}
+    await user.create(JOB, "work", specs.job(HOUR, podFailurePolicy={"rules": [ignore]}))
+    now = asyncio.get_running_loop().time
+    await user.until("a pod runs", lambda: user.ready("work"))
+    for delay in (10, 20, 40):
+        await user.evict(meta.name(user.ready("work")[0]))
+        evicted = now()
+        await user.until_count(POD, "work", 0)
+        await user.until("another pod runs", lambda: user.ready("work"))
+        assert now() - evicted == pytest.approx(delay, abs=3)

@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from podling.controlplane.controllers.batch import job_pods, job_policies
+from podling.controlplane.controllers.batch.job_backoff import Streak
 from podling.controlplane.controllers.batch.job_pods import JobPlan
 from podling.controlplane.controllers.batch.job_tally import FINALIZER, INDEX, INDEX_FAILURES
 from podling.kube.objects import conditions, job_indexes, meta, timestamps
@@ -47,7 +48,7 @@ def counted(of: Object) -> Object:
 
 
 def plan(of: Object, *pods: Object, behind: bool = False) -> JobPlan:
-    return job_pods.plan_job(of, pods, NOW, 10.0, behind)
+    return job_pods.plan_job(of, pods, NOW, 10.0, behind, Streak())
 
 
 def end(of: JobPlan) -> set[tuple[str, str]]:
@@ -152,6 +153,14 @@ def test_a_failed_pod_is_replaced_later_each_time() -> None:
     assert (found.create, found.wait) == ([], 6.0)
     assert plan(job(), recent, worker("b", "Failed")).wait == 16.0
     assert plan(job(), worker("a", "Failed")).create == [None]
+
+
+def test_a_success_ends_the_back_off_and_a_pod_that_was_surplus_begins_none() -> None:
+    of = job(completions=9)
+    streak = Streak(dict.fromkeys("abcdefg", LONG_AGO - 1))
+    later = job_pods.plan_job(of, [worker("z", "Succeeded")], LONG_AGO, 10.0, False, streak)
+    assert (later.create, later.streak.failures) == ([None], {})
+    assert not plan(of, counted(worker("a", deleting=True))).streak.failures
 
 
 def test_an_index_with_a_limit_of_its_own_remembers_its_failures() -> None:
