@@ -2,6 +2,7 @@
 
     a pod is Unschedulable, and an empty node like the others would take it    create an instance
     an instance that was created so has been unneeded for a while              drain it, delete it
+    its node has not registered in time                                        delete it
 
 One step at a time: while a new node is on its way, no other is created. A taint marks the node
 that is being drained, so that the next leader goes on with it. `node_fit` decides.
@@ -9,7 +10,8 @@ Source: the Kubernetes document "Node Autoscaling".
 """
 
 import asyncio
-from collections.abc import Iterable, Sequence
+import logging
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -21,12 +23,14 @@ from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
 from podling.controlplane.controllers.nodes.node_fit import Host
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
-from podling.kube.control.event_recorder import NORMAL
+from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound, TooManyRequests
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_SCHEDULE, taints_of
+
+log = logging.getLogger(__name__)
 
 DRAINING = "ToBeDeletedByClusterAutoscaler"
 PERIOD = 2.0
@@ -40,6 +44,8 @@ class NodeAutoscalerConfig:
     max_nodes: int
     scale_down_unneeded_time: float = 600.0
     """Seconds that a node has to be idle before it goes."""
+    max_node_provision_time: float = 300.0
+    """Seconds for which a new instance is waited for."""
 
 
 class NodeAutoscaler:
@@ -58,6 +64,7 @@ class NodeAutoscaler:
         self._pods.add_index(NODE_INDEX, by_node)
         self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
         self._unneeded_since: dict[str, float] = {}
+        self._starting_since: dict[str, float] = {}
         self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
         self._subscriptions = Subscriptions()
 
@@ -89,20 +96,44 @@ class NodeAutoscaler:
         ready = [host for host in hosts.values() if taints.ready_status(host.node) == "True"]
         twin = ready[0].twin() if ready else None
         helped = [pod for pod in waiting if twin and node_fit.needs_node(pod, ready, twin)]
-        room_is_coming = any(
-            name not in hosts or _in_transition(hosts[name].node) for name in added
-        )
+        removable = [hosts[name] for name in added if name in hosts]
+        starting = await self._await_instances(added, hosts, helped)
+        # Draining is undone for pods that need the node.
+        room_is_coming = starting or any(_has_taint(one.node, DRAINING) for one in removable)
         if helped and not room_is_coming and len(instances) < self._config.max_nodes:
             await self._scale_up(helped, len(instances))
-        removable = [hosts[name] for name in added if name in hosts]
         unneeded = [] if helped else [one for one in removable if self._is_unneeded(one, ready)]
         await self._scale_down(removable, unneeded)
         return RequeueAfter(PERIOD)
 
+    async def _await_instances(
+        self, added: Sequence[str], hosts: Mapping[str, Host], pods: Sequence[Object]
+    ) -> bool:
+        """Whether one is starting and still in time. Deletes those that did not even register.
+
+        A node that registered and does not become ready goes as any other that is unneeded.
+        """
+        now, limit = asyncio.get_running_loop().time(), self._config.max_node_provision_time
+        starting = [name for name in added if name not in hosts or _is_starting(hosts[name].node)]
+        self._starting_since = {name: self._starting_since.get(name, now) for name in starting}
+        late = [name for name, since in self._starting_since.items() if since + limit <= now]
+        for name in late:
+            if name not in hosts and not self._holds_volume(name):
+                text = f"node {name} failed to register within {limit:g}s; deleting its instance"
+                log.warning("%s", text)
+                for pod in pods:
+                    self._context.recorder.event(pod, WARNING, "ScaleUpTimedOut", text)
+                await self._provider.delete_instance(name)
+                del self._starting_since[name]  # the next instance may have the same name
+        return len(late) < len(starting)
+
+    def _holds_volume(self, node: str) -> bool:
+        return any(node_fit.holds_volume(node, one) for one in self._volumes.objects())
+
     def _is_unneeded(self, host: Host, ready: Sequence[Host]) -> bool:
         if not node_fit.is_unneeded(host, [other for other in ready if other is not host]):
             return False
-        return not any(node_fit.holds_volume(host.node, one) for one in self._volumes.objects())
+        return not self._holds_volume(meta.name(host.node))
 
     async def _scale_up(self, pods: Sequence[Object], size: int) -> None:
         for pod in pods:
@@ -159,10 +190,8 @@ def _host(node: Object, pods: Iterable[Object]) -> Host:
     return Host(node, tuple(pod for pod in pods if not pod_state.is_finished(pod)))
 
 
-def _in_transition(node: Object) -> bool:
-    """Whether it is starting, or being drained, which is undone for pods that need it."""
-    starting = taints.ready_status(node) == "False" or _has_taint(node, taints.NOT_READY)
-    return starting or _has_taint(node, DRAINING)
+def _is_starting(node: Object) -> bool:
+    return taints.ready_status(node) == "False" or _has_taint(node, taints.NOT_READY)
 
 
 def _has_taint(node: Object, key: str) -> bool:

@@ -1,7 +1,8 @@
 """Whether another node would help a pod, and whether a node can be spared. Pure.
 
 These are cautious estimates of what the scheduler will decide: where a pod depends on other pods,
-only an empty node is assumed to take it, and it is never moved.
+only an empty node is assumed to take it, and it is never moved. A new node is in the same zone, and
+any other topology domain but the host, as the one that it is modelled on.
 Source: the FAQ of the Kubernetes cluster autoscaler.
 """
 
@@ -10,7 +11,14 @@ from dataclasses import dataclass, replace
 from functools import reduce
 
 from podling.controlplane.controllers import pod_state
-from podling.kube.objects import conditions, meta, node_selection, pod_resources, resource_lists
+from podling.kube.objects import (
+    conditions,
+    label_selectors,
+    meta,
+    node_selection,
+    pod_resources,
+    resource_lists,
+)
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE
 from podling.kube.objects.quantity import ZERO
@@ -57,7 +65,7 @@ class Host:
             and all(node_selection.tolerates(tolerations, taint) for taint in taints)
             and all(amount <= room.get(name, ZERO) for name, amount in needed.items())
             and not (self.workload and _depends_on_pods(pod))
-            and not any(_requires(other, "podAntiAffinity") for other in self.pods)
+            and not any(_required(other, "podAntiAffinity") for other in self.pods)
         )
 
 
@@ -74,7 +82,43 @@ def waits_for_node(pod: Object) -> bool:
 
 def needs_node(pod: Object, hosts: Sequence[Host], twin: Host) -> bool:
     """Whether `twin` would take the pod, while none of `hosts` has got room for it meanwhile."""
-    return twin.takes(pod) and not any(host.takes(pod) for host in hosts)
+    fits = twin.takes(pod) and _suits_topology(pod, hosts, twin)
+    return fits and not any(host.takes(pod) for host in hosts)
+
+
+def _suits_topology(pod: Object, hosts: Sequence[Host], twin: Host) -> bool:
+    """Whether the pod would be near the pods that it must be near, and none that it must avoid."""
+    labels = meta.labels(twin.node)
+
+    def found(term: Object, among: Iterable[Host]) -> bool:
+        return any(_selects(term, pod, other) for host in among for other in host.pods)
+
+    def is_near(term: Object) -> bool:
+        key = term["topologyKey"]
+        domain = [
+            one for one in hosts if key in labels and meta.labels(one.node).get(key) == labels[key]
+        ]
+        return found(term, (twin, *domain))
+
+    def is_first(term: Object) -> bool:
+        return _selects(term, pod, pod) and not found(term, hosts)
+
+    wanted = _required(pod, "podAffinity")
+    return (
+        all(one["topologyKey"] in {HOST_NAME, *labels} for one in (*wanted, *_spreads(pod)))
+        and all(is_near(term) or is_first(term) for term in wanted)
+        and not any(map(is_near, _required(pod, "podAntiAffinity")))
+    )
+
+
+def _selects(term: Object, pod: Object, other: Object) -> bool:
+    """Whether an affinity term of `pod` means `other`. Any namespace passes a namespaceSelector."""
+    namespaces = term.get("namespaces") or [meta.namespace(pod)]
+    return (
+        ("namespaceSelector" in term or meta.namespace(other) in namespaces)
+        and "labelSelector" in term
+        and label_selectors.readable(term["labelSelector"]).matches(meta.labels(other))
+    )
 
 
 def is_unneeded(host: Host, others: Sequence[Host]) -> bool:
@@ -92,11 +136,10 @@ def is_unneeded(host: Host, others: Sequence[Host]) -> bool:
     return True
 
 
-def holds_volume(node: Object, volume: Object) -> bool:
-    """Whether the PersistentVolume is tied to this node by name, and would be lost with it."""
+def holds_volume(name: str, volume: Object) -> bool:
+    """Whether the PersistentVolume is tied to the node of that name, and would be lost with it."""
     required = (volume["spec"].get("nodeAffinity") or {}).get("required") or {}
     terms = map(node_selection.node_term, required.get("nodeSelectorTerms") or ())
-    name = meta.name(node)
     return any(term.matches(name, {HOST_NAME: name}) for term in terms)
 
 
@@ -110,18 +153,18 @@ def _is_movable(pod: Object) -> bool:
 
 def _depends_on_pods(pod: Object) -> bool:
     ports = (port for one in pod["spec"]["containers"] for port in one.get("ports") or ())
-    spreads = pod["spec"].get("topologySpreadConstraints") or ()
-    return (
-        any(port.get("hostPort") for port in ports)
-        or any(one.get("whenUnsatisfiable") == "DoNotSchedule" for one in spreads)
-        or _requires(pod, "podAffinity")
-        or _requires(pod, "podAntiAffinity")
-    )
+    rules = (*_spreads(pod), *_required(pod, "podAffinity"), *_required(pod, "podAntiAffinity"))
+    return bool(rules) or any(port.get("hostPort") for port in ports)
 
 
-def _requires(pod: Object, affinity: str) -> bool:
+def _spreads(pod: Object) -> list[Object]:
+    constraints = pod["spec"].get("topologySpreadConstraints") or ()
+    return [one for one in constraints if one.get("whenUnsatisfiable") == "DoNotSchedule"]
+
+
+def _required(pod: Object, affinity: str) -> list[Object]:
     terms = (pod["spec"].get("affinity") or {}).get(affinity) or {}
-    return bool(terms.get("requiredDuringSchedulingIgnoredDuringExecution"))
+    return list(terms.get("requiredDuringSchedulingIgnoredDuringExecution") or ())
 
 
 def _requested(pods: Iterable[Object]) -> ResourceList:

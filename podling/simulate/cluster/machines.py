@@ -50,6 +50,8 @@ class Machines:
         self._instances: dict[str, bool] = {}
         self._kubelets: dict[str, asyncio.Task[None]] = {}
         self._runtimes: dict[str, MemoryRuntime] = {}
+        self.broken: set[str] = set()
+        """Instances on which a kubelet does not start."""
 
     async def instances(self) -> Mapping[str, bool]:
         return dict(self._instances)
@@ -90,6 +92,8 @@ class Machines:
                 runtime.exit(meta.name(pod), container["name"], code)
 
     async def _run_kubelet(self, name: str) -> None:
+        if name in self.broken:
+            return
         [hollow] = kubelet_configs(HollowNodesConfig((name,), "simulated", self._heartbeat))
         config = replace(
             hollow,

@@ -7,14 +7,14 @@ from typing import Any
 import pytest
 
 from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
-from podling.controlplane.controllers.nodes.node_fit import Host, is_unneeded
+from podling.controlplane.controllers.nodes.node_fit import HOST_NAME, Host, is_unneeded, needs_node
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.objects import node, pod
-from tests.controlplane.controllers.simulated import simulated
+from tests.controlplane.controllers.simulated import events, simulated
 from tests.controlplane.controllers.world import CONFIG, World, running
 
 
@@ -43,6 +43,36 @@ def wanting(cpu: str, **spec: Any) -> Object:
 def test_another_node_helps_only_pods_that_fit_an_empty_one(wanted: Object, fits: bool) -> None:
     like = sized("node-1", disk="ssd", **{"kubernetes.io/hostname": "node-1"})
     assert Host(like, ()).twin().takes(wanted) is fits
+
+
+def near(app: str, key: str, kind: str = "podAffinity") -> Object:
+    term = {"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": key}
+    return {"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+
+
+def spread(key: str) -> Object:
+    constraint = {"topologyKey": key, "whenUnsatisfiable": "DoNotSchedule"}
+    return {"topologySpreadConstraints": [constraint]}
+
+
+@pytest.mark.parametrize(
+    ("spec", "helps"),
+    [
+        (near("db", HOST_NAME), False),
+        (near("db", "zone"), True),
+        (near("db", "rack"), False),
+        (near("absent", "zone"), False),
+        (near("web", HOST_NAME), True),  # the first of pods that want each other
+        (near("db", HOST_NAME, "podAntiAffinity"), True),
+        (near("db", "zone", "podAntiAffinity"), False),
+        (spread(HOST_NAME), True),
+        (spread("rack"), False),
+    ],
+)
+def test_another_node_is_in_the_same_zone_and_has_no_workload(spec: Object, helps: bool) -> None:
+    like = sized("node-1", zone="a", **{HOST_NAME: "node-1"})
+    full = Host(like, (wanting("2", labels={"app": "db"}),))
+    assert needs_node(wanting("1", **spec), [full], full.twin()) is helps
 
 
 @pytest.mark.parametrize(
@@ -140,3 +170,13 @@ async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(use
     assert len(user.state.of(kinds.NODE)) == 2
     await user.delete(kinds.PERSISTENT_VOLUME_CLAIM, "data")
     await user.until_count(kinds.NODE, "", 1)
+
+
+@simulated(max_nodes=2)
+async def test_an_instance_that_never_registers_is_replaced(user: User) -> None:
+    await user.create(kinds.POD, "full", specs.pod(cpu="4"))
+    user.machines.broken.add("node-2")
+    await user.create(kinds.POD, "web", specs.pod())
+    await user.until_condition(kinds.POD, "web", "Ready")
+    assert list(await user.machines.instances()) == ["node-1", "node-3"]
+    assert events(user, "web", "ScaleUpTimedOut")
