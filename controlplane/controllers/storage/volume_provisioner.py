@@ -33,6 +33,8 @@ def refusal(claim: Object, storage_class: Object) -> str:
         return f"{driver} makes file systems, no block devices"
     if spec.get("dataSource") or spec.get("dataSourceRef"):
         return f"{driver} makes empty volumes, none from a data source"
+    if spec.get("selector") is not None:
+        return "claim Selector is not supported"
     if storage_class.get("mountOptions"):
         return f"{driver} knows no mount options"
     modes = set(spec.get("accessModes") or ()) - ACCESS_MODES[driver]

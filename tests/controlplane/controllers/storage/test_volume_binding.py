@@ -143,6 +143,7 @@ async def test_what_cannot_be_provisioned_is_said(world: World) -> None:
     shared = {"storageClassName": "podling-shared"}
     for name, spec, reason, text in (
         ("block", {"volumeMode": "Block", **shared}, "ProvisioningFailed", "no block devices"),
+        ("picky", {"selector": {}, **shared}, "ProvisioningFailed", "Selector is not supported"),
         ("none", {"storageClassName": "none"}, "ProvisioningFailed", '"none" not found'),
         ("bare", {"storageClassName": ""}, "FailedBinding", "no storage class is set"),
         ("other", {"volumeName": "mine"}, "VolumeMismatch", "storageClassName does not match"),
