@@ -240,6 +240,37 @@ async def test_a_deployment_follows_its_load_up_and_down() -> None:
         assert f"New size: 3; reason: {reason}" in events
 
 
+@pytest.mark.parametrize(
+    ("container", "each", "expected", "winner"),
+    [
+        ("main", "20Mi", 3, "memory resource above"),
+        ("main", "1Gi", 2, "memory resource utilization (percentage of request) above"),
+        ("absent", "20Mi", 2, "memory resource utilization (percentage of request) above"),
+    ],
+)
+async def test_the_metric_that_asks_for_the_most_wins(
+    container: str, each: str, expected: int, winner: str
+) -> None:
+    """The pod's own metric asks for two. One that cannot be had does not keep it from growing."""
+    target = {"type": "AverageValue", "averageValue": each}
+    source = {"name": "memory", "container": container, "target": target}
+    metric = {"type": "ContainerResource", "containerResource": source}
+    load = Load()
+    load.memory = 60 << 20
+    async with running(FAST, nodes=load) as world:
+        load.world = world
+        world.run_pods()
+        await world.make(kinds.NODE, node())
+        await world.make(kinds.DEPLOYMENT, deployment())
+        await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, autoscaler("web", metric))
+
+        async def rescaled() -> bool:
+            said = [one["message"] for one in await world.list(kinds.EVENT)]
+            return f"New size: {expected}; reason: {winner} target" in said
+
+        await world.until("it is scaled by that metric", rescaled)
+
+
 async def test_what_cannot_be_had_is_said() -> None:
     target = {"type": "AverageValue", "averageValue": "1"}
     external = {"type": "External", "external": {"metric": {"name": "queue"}, "target": target}}
