@@ -111,7 +111,7 @@ def _scale_down(
     available: Available,
     parallel: bool,
 ) -> bool:
-    """Delete pods beyond the set's size, the highest first."""
+    """Delete pods beyond the set's size, the highest first; returns whether to go on."""
     surplus = [pods[number] for number in sorted(pods, reverse=True) if number not in wanted]
     broken = next((pod for pod in reversed(surplus) if not available(pod)), None)
     for pod in surplus:
@@ -121,7 +121,7 @@ def _scale_down(
             plan.delete.append(pod)
         if not parallel:
             return False
-    return not surplus
+    return True
 
 
 def _roll(
@@ -134,7 +134,7 @@ def _roll(
     """Delete pods of other templates, from the highest ordinal down to the partition."""
     wanted = ordinals(stateful_set)
     rolling = (stateful_set["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
-    most = max(1, rollout.scaled(rolling.get("maxUnavailable", 1), len(wanted), math.ceil))
+    most = max(1, rollout.scaled(rolling.get("maxUnavailable", 1), len(wanted), math.floor))
     budget = most - sum(not available(pods[number]) for number in wanted)
     partition = rolling.get("partition") or 0
     for number in reversed(wanted[partition:]):
@@ -220,8 +220,7 @@ def plan_status(
     current, update = meta.name(found.current), meta.name(found.update)
     ready = sum(map(pod_state.is_ready, mine))
     updated = sum(revision(pod) == update for pod in living)
-    strategy = (spec.get("updateStrategy") or {}).get("type", rollout.ROLLING_UPDATE)
-    if strategy == rollout.ROLLING_UPDATE and updated == ready == len(mine) == replicas:
+    if updated == ready == len(mine) == replicas:
         current = update
     status: Object = {
         "replicas": len(mine),

@@ -83,8 +83,9 @@ class StatefulSetController(Controller):
             await self._keep_identities(stateful_set, pods)
             plan = stateful_pods.plan_pods(stateful_set, found, pods, now)
             postponed = self._failures.postpone(stateful_set, plan.delete)
-            stale = any(map(self._waits_for_claims, plan.create))
-            failure = None if stale else await self._carry_out(stateful_set, plan)
+            due = [pod for pod in plan.create if not self._waits_for_claims(pod)]
+            stale, plan.create = len(due) < len(plan.create), due
+            failure = await self._carry_out(stateful_set, plan)
             used = [revisions.named(stateful_pods.revision(pod)) for pod in pods]
             await self._history.truncate(stateful_set, revisions, (*used, found.current))
         await self.write_status(

@@ -92,6 +92,18 @@ GOING = {"deleting": True}
             ["db-0"],
         ),
         (
+            stateful_set(rolling={"maxUnavailable": "50%"}),
+            [member(n, "db-old") for n in range(3)],
+            [],
+            ["db-2"],
+        ),
+        (
+            stateful_set(1, podManagementPolicy="Parallel"),
+            [member(0, "db-old"), member(1, **GOING)],
+            [],
+            ["db-0"],
+        ),
+        (
             stateful_set(updateStrategy={"type": "OnDelete"}),
             [member(n, "db-old") for n in range(3)],
             [],

@@ -44,3 +44,19 @@ async def test_scaling_down_takes_the_claim_of_a_pod_that_is_terminating(cluster
     await cluster.client.delete(POD, "db-0", "default")
     await cluster.patch(STATEFUL_SET, "db", {"spec": {"replicas": 0}})
     await cluster.until("the pod owns its claim", lambda: is_owned_by(cluster, "db-0"))
+
+
+async def test_a_claim_that_is_going_holds_up_only_its_own_pod(cluster: World) -> None:
+    held = {"name": "data-db-0", "finalizers": ["example.com/hold"]}
+    await cluster.make(CLAIM, {"metadata": held, "spec": specs.claim()})
+    await cluster.client.delete(CLAIM, "data-db-0", "default")
+    claims = [{"metadata": {"name": "data"}, "spec": specs.claim()}]
+    spec = specs.workload("db", replicas=2, podManagementPolicy="Parallel")
+    await cluster.make(
+        STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec | {"volumeClaimTemplates": claims}}
+    )
+
+    async def has_other() -> bool:
+        return not await cluster.gone(POD, "db-1")
+
+    await cluster.until("the other pod exists", has_other)
