@@ -82,14 +82,16 @@ def plan_status(
         ),
         "readyReplicas": sum(seconds is not None for seconds in available),
         "availableReplicas": sum(seconds == 0 for seconds in available),
-        "terminatingReplicas": sum(map(_is_terminating, mine)),
         "observedGeneration": meta.generation(replica_set),
     }
     listed = _conditions(old.get("conditions") or [], failure, now)
     if listed:
         status["conditions"] = listed
-    # Zeros are left out, as Go does; only `replicas` is always there.
-    return {field: value for field, value in status.items() if value or field == "replicas"}
+    # Zeros are left out, as Go does, but not of `replicas` and of what is a pointer there.
+    status = {field: value for field, value in status.items() if value or field == "replicas"}
+    if replica_set["kind"] == kinds.REPLICA_SET.kind:
+        status["terminatingReplicas"] = sum(map(_is_terminating, mine))
+    return status
 
 
 def next_availability(replica_set: Object, mine: Sequence[Object], now: float) -> float | None:

@@ -76,6 +76,7 @@ def test_the_status_counts_over_all_replica_sets() -> None:
         "readyReplicas": 4,
         "availableReplicas": 4,
         "unavailableReplicas": 1,
+        "terminatingReplicas": 0,
     }
     assert reason(status, "Available") == "MinimumReplicasAvailable"
     assert reason(status, "Progressing") == "ReplicaSetUpdated"

@@ -22,11 +22,24 @@ def images(user: User) -> list[str]:
 async def test_on_delete_a_pod_is_updated_only_when_it_is_deleted(user: User, kind: Kind) -> None:
     await user.create(kind, "app", specs.workload("app", updateStrategy={"type": "OnDelete"}))
     await user.until("it runs", lambda: images(user))
+    await user.until_status(kind, "app", observedGeneration=1)
     await user.change(kind, "app", template=specs.template("app", "app:2"))
     await asyncio.sleep(60)
     assert images(user) == ["app:1"]
     await user.delete(POD, meta.name(user.ready("app")[0]))
     await user.until("it is updated", lambda: images(user) == ["app:2"])
+    if kind == STATEFUL_SET:
+        revision = user.state.get(kind, "app")["status"]["updateRevision"]
+        await user.until_status(kind, "app", currentRevision=revision, currentReplicas=1)
+
+
+@simulated()
+async def test_no_pod_terminating_is_said_as_zero(user: User) -> None:
+    """`kubectl wait --for=jsonpath` cannot wait for a field to go."""
+    await user.create(DEPLOYMENT, "web", specs.workload("web"))
+    await rolled_out(user, "web", 1)
+    for kind in (DEPLOYMENT, REPLICA_SET):
+        assert user.state.of(kind)[0]["status"]["terminatingReplicas"] == 0
 
 
 @simulated()
