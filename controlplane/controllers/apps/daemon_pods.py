@@ -72,10 +72,14 @@ def wanted(daemon_set: Object, node: Object) -> Wanted:
 
 
 def by_node(pods: Iterable[Object]) -> dict[str, list[Object]]:
-    """The pods of a DaemonSet by the node that each was made for, the oldest first."""
+    """The pods of a DaemonSet by the node that each was made for, the oldest first.
+
+    One that has ended and is deleted takes no place, however long a finalizer keeps it.
+    """
     found: dict[str, list[Object]] = {}
     for pod in sorted(pods, key=pod_state.age_rank):
-        found.setdefault(target(pod), []).append(pod)
+        if not (pod_state.is_finished(pod) and meta.is_deleting(pod)):
+            found.setdefault(target(pod), []).append(pod)
     return found
 
 
@@ -110,7 +114,7 @@ def plan_pods(
         # With a surge each template may have a pod here, but none two.
         oldest = {_hash(pod) if surging else None: pod for pod in reversed(alive)}
         plan.delete += ended + [pod for pod in alive if pod not in oldest.values()]
-        if want.run and not pods.get(meta.name(node)):
+        if want.run and not (here if surging else pods.get(meta.name(node))):
             plan.create.append(meta.name(node))
     known = {meta.name(node) for node in nodes}
     plan.delete += [
@@ -235,12 +239,12 @@ def _tolerations(spec: Object) -> list[Object]:
     added = [*_TOLERATED]
     if spec.get("hostNetwork"):
         added.append((taints.NETWORK_UNAVAILABLE, NO_SCHEDULE))
-    own = list(spec.get("tolerations") or ())
-    return own + [
-        {"key": key, "operator": "Exists", "effect": effect}
-        for key, effect in added
-        if not any(one.get("key") == key and one.get("effect") == effect for one in own)
+    own = [
+        one
+        for one in spec.get("tolerations") or ()
+        if (one.get("key"), one.get("effect")) not in added
     ]
+    return own + [{"key": key, "operator": "Exists", "effect": effect} for key, effect in added]
 
 
 def _bounds(daemon_set: Object, homes: int) -> tuple[int, int]:

@@ -70,6 +70,25 @@ def test_each_node_gets_one_pod_and_keeps_the_oldest() -> None:
     assert plan.ended == [failed]
 
 
+@pytest.mark.parametrize(
+    ("phase", "surge", "replaced"),
+    [("Running", 0, False), ("Running", 1, True), ("Failed", 0, True)],
+)
+def test_a_deleted_pod_is_replaced_once_it_has_ended_or_by_a_surge(
+    phase: str, surge: int, replaced: bool
+) -> None:
+    pods = daemon_pods.by_node([daemon("a", "node-1", phase=phase, deleting=True)])
+    plan = daemon_pods.plan_pods(daemon_set(maxSurge=surge), [node()], pods)
+    assert bool(plan.create) is replaced
+
+
+def test_a_daemon_stays_on_a_sick_node_whatever_its_template_says() -> None:
+    forever = {**SICK, "operator": "Exists"}
+    of = daemon_set({"tolerations": [{**forever, "tolerationSeconds": 30}]})
+    made = daemon_pods.new_pod(of, "node-1", "new", "agent-x")
+    assert [one for one in made["spec"]["tolerations"] if one["key"] == SICK["key"]] == [forever]
+
+
 def test_a_new_pod_fits_its_own_node_only_and_keeps_the_wishes_of_the_template() -> None:
     wish = {"key": "disk", "operator": "In", "values": ["ssd"]}
     required = {"nodeSelectorTerms": [{"matchExpressions": [wish]}]}
