@@ -54,6 +54,7 @@ from podling.controlplane.controllers.nodes.node_autoscaler import (
 from podling.controlplane.controllers.nodes.node_ipam import NodeIpamController, Range
 from podling.controlplane.controllers.nodes.node_lifecycle import NodeLifecycleController
 from podling.controlplane.controllers.nodes.taint_eviction import TaintEvictionController
+from podling.controlplane.controllers.pod_disruption import StaleDisruptionController
 from podling.controlplane.controllers.served_kinds import PERIOD, ServedKinds
 from podling.controlplane.controllers.services.endpoints_mirroring import (
     EndpointsMirroringController,
@@ -226,6 +227,7 @@ class ControllerManager:
         yield "job", JobController(named("job-controller"), workers, config.pod_failure_backoff)
         yield "cronjob", CronJobController(named("cronjob-controller"), workers)
         yield "disruption", DisruptionController(named("controllermanager"), workers, self._served)
+        yield "disruption", StaleDisruptionController(context)
         autoscaler = HorizontalPodAutoscalerController(
             named("horizontal-pod-autoscaler"), workers, self._served, config.autoscaler
         )

@@ -22,12 +22,7 @@ from podling.kube.objects.meta import Object
 
 DELETION_SECONDS = 120.0
 """How long an evicted pod may take to go before it counts again."""
-SCALED = {
-    kind.kind: kind
-    for kind in (
-        kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.STATEFUL_SET, kinds.DEPLOYMENT,
-    )
-}  # fmt: skip
+SCALED = (kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.STATEFUL_SET, kinds.DEPLOYMENT)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,8 +42,10 @@ def plan_status(budget: Object, pods: Sequence[Object], expected: int | None, no
     count = len(pods) if expected is None else expected
     if (most := spec.get("maxUnavailable")) is not None:
         wanted = max(0, count - rollout.scaled(most, count, math.ceil))
+    elif (least := spec.get("minAvailable")) is not None:
+        wanted = rollout.scaled(least, count, math.ceil)
     else:
-        wanted = rollout.scaled(spec.get("minAvailable", 1), count, math.ceil)
+        count = wanted = 0
     disrupted = _disrupted(pods, old.get("disruptedPods") or {}, now)
     healthy = sum(
         pod_state.is_ready(pod) and not meta.is_deleting(pod) and meta.name(pod) not in disrupted
@@ -93,7 +90,7 @@ class DisruptionController(Controller):
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
         self.owners.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
-        self._scaled = {kind: context.informers.informer(kind) for kind in SCALED.values()}
+        self._scaled = {kind: context.informers.informer(kind) for kind in SCALED}
         self.also(self._pods, self._protecting)
 
     def _protecting(self, pod: Object) -> list[str]:
@@ -152,9 +149,7 @@ class DisruptionController(Controller):
 
     async def _scale(self, reference: Object, namespace: str) -> Scale:
         """Of a ReplicaSet's Deployment, of one of `SCALED`, or by the subresource `scale`."""
-        kind = SCALED.get(reference["kind"]) or self._served.find(
-            reference["apiVersion"], reference["kind"]
-        )
+        kind = self._served.find(reference["apiVersion"], reference["kind"])
         if kind is None:
             text = f"found no controllers for pods of {reference['kind']} {reference['name']}"
             raise ApiError(text, code=404, reason="NotFound")
@@ -162,9 +157,9 @@ class DisruptionController(Controller):
         owner = cache.view(meta.join_key(namespace, reference["name"])) if cache else None
         owner = owner or await self.context.client.get(kind, reference["name"], namespace)
         above = meta.controller_of(owner)
-        if kind == kinds.REPLICA_SET and above is not None and above["kind"] in SCALED:
+        if kind == kinds.REPLICA_SET and above and _is_deployment(above):
             return await self._scale(above, namespace)
-        if kind in SCALED.values():
+        if kind in SCALED:
             return Scale(meta.uid(owner), owner["spec"].get("replicas", 1))
         scale = await self.context.client.get(
             kind, reference["name"], namespace, subresource="scale"
@@ -183,6 +178,11 @@ class DisruptionController(Controller):
             message=why,
         )
         await self.write_status(budget, status)
+
+
+def _is_deployment(reference: Object) -> bool:
+    deployment = kinds.DEPLOYMENT
+    return (reference["apiVersion"], reference["kind"]) == (deployment.api_version, deployment.kind)
 
 
 def _selects(budget: Object, pod: Object) -> bool:

@@ -7,11 +7,16 @@ import pytest
 
 from podling.controlplane.controllers.apps import disruption
 from podling.kube import kinds
+from podling.kube.client.client import STRATEGIC_MERGE_PATCH
+from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.errors import TooManyRequests
 from podling.kube.objects.meta import Object
+from podling.simulate.cluster.scenarios import specs
+from podling.simulate.cluster.user import User
 from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.controllers.objects import deployment, metadata, pod
+from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import World, running
 
 NOW = 10_000.0
@@ -31,6 +36,7 @@ def budget(status: Object | None = None, **spec: Any) -> Object:
     ("spec", "expected", "desired", "allowed"),
     [
         ({"minAvailable": 2}, None, 2, 1),
+        ({}, None, 0, 0),
         ({"minAvailable": 4}, None, 4, 0),
         ({"minAvailable": "50%"}, 5, 3, 0),
         ({"maxUnavailable": 1}, 3, 2, 1),
@@ -81,6 +87,49 @@ async def test_evictions_wait_for_a_budget_however_many_come_at_once() -> None:
         assert (len(refused), outcomes.count(None)) == (2, 1)
         assert refused[0].causes[0]["reason"] == "DisruptionBudget"
         await world.until("another may go", lambda: allows(1))
+
+
+@simulated()
+async def test_a_custom_kind_that_is_named_like_a_workload_is_asked_for_its_scale(
+    user: User,
+) -> None:
+    custom = Kind("example.com", "v1", "StatefulSet", "statefulsets", True)
+    scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    version = {"name": "v1", "served": True, "storage": True, "subresources": {"scale": scale}}
+    definition = {
+        "group": custom.group,
+        "scope": "Namespaced",
+        "names": {"kind": custom.kind, "plural": custom.plural},
+        "versions": [version | {"schema": {"openAPIV3Schema": schema}}],
+    }
+    await user.create(kinds.CUSTOM_RESOURCE_DEFINITION, "statefulsets.example.com", definition)
+    await asyncio.sleep(10)
+    owner = meta.controller_reference(await user.create(custom, "db", {"replicas": 5}))
+    owned = {"labels": {"app": "db"}, "ownerReferences": [owner]}
+    await user.create(kinds.POD, "db-0", specs.pod(), metadata=owned)
+    await user.create(kinds.POD_DISRUPTION_BUDGET, "db", specs.selecting("db", maxUnavailable=1))
+    await user.until_status(kinds.POD_DISRUPTION_BUDGET, "db", expectedPods=5)
+
+
+@simulated()
+async def test_a_pod_that_was_not_disrupted_after_all_says_so(user: User) -> None:
+    await user.create(kinds.POD, "web", specs.pod())
+    await user.until_condition(kinds.POD, "web", "Ready")
+    pod_ = user.state.get(kinds.POD, "web")
+    now = timestamps.parse_time(meta.metadata(pod_)["creationTimestamp"])
+    target = conditions.set_condition((), "DisruptionTarget", "True", "Preempted", "", now)
+    await user.client.patch(
+        kinds.POD,
+        "web",
+        {"status": {"conditions": target}},
+        "default",
+        content_type=STRATEGIC_MERGE_PATCH,
+        subresource="status",
+    )
+    await asyncio.sleep(100)
+    assert conditions.status_of(user.state.get(kinds.POD, "web"), "DisruptionTarget") == "True"
+    await user.until_condition(kinds.POD, "web", "DisruptionTarget", "False")
 
 
 async def test_a_stored_selector_that_cannot_be_read_is_reported() -> None:
