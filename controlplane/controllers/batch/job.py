@@ -55,7 +55,7 @@ class JobController(Controller):
             self._pods.writes.forget(key)
             return DONE
         if job["spec"].get("managedBy", MANAGER) != MANAGER:
-            return DONE
+            return await self._expire(job) if job_pods.is_finished(job) else DONE
         if job_pods.is_finished(job):
             held = filter(job_tally.has_finalizer, indexes.controlled_by(self._pods.pods, job))
             await self._release(held)
