@@ -5,8 +5,8 @@
 
 Silence is measured by our own steady clock from the last renewal that we saw, so that clocks of
 machines need not agree. Before a node is declared silent its lease is read once more: this process
-may have been the one that stood still. While too many nodes are unhealthy (it is more likely that we
-were cut off) no pod is evicted. A lease that lasts longer than the grace period is given its time.
+may have been the one that stood still. While too many nodes are unhealthy (it is more likely that
+we were cut off) no pod is evicted. A lease that outlasts the grace period is given its time.
 Source: the Kubernetes document "Nodes: heartbeats", pkg/controller/nodelifecycle.
 """
 

@@ -81,8 +81,8 @@ def eviction_time(
     """When a pod must leave a node with these NoExecute taints, in seconds since the Unix epoch.
 
     None: never. A toleration without seconds holds for ever, one with 0 or less not at all. Taints
-    that people set do not say since when; for them it counts from when they were `noticed`. A pod that
-    `arrived` after a taint counts from then.
+    that people set do not say since when; for them it counts from when they were `noticed`. A pod
+    that `arrived` after a taint counts from then.
     """
     times = []
     for taint in evicting:

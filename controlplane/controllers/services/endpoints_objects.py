@@ -100,6 +100,8 @@ class EndpointsController:
         self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
         self._endpoints = context.informers.informer(kinds.ENDPOINTS)
         self._slices.add_index(SERVICE_INDEX, by_service)
+        self._abandoned: dict[str, str] = {}
+        """By key of a deleted Service, the uid of the Endpoints that it had then."""
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers
         )
@@ -108,7 +110,7 @@ class EndpointsController:
     async def start(self) -> None:
         enqueue = self._reconciler.enqueue
         await self._subscriptions.relate(self._slices, by_service, enqueue)
-        await self._subscriptions.add(self._services, enqueue)
+        await self._subscriptions.add(self._services, self._service_changed)
         await self._subscriptions.add(self._endpoints, enqueue)
         await self._reconciler.start()
 
@@ -116,11 +118,20 @@ class EndpointsController:
         self._subscriptions.end()
         await self._reconciler.stop()
 
+    def _service_changed(self, key: str) -> None:
+        """Endpoints that people wrote go with their Service too, but may come before it."""
+        if self._services.view(key) is None and (found := self._endpoints.view(key)):
+            self._abandoned[key] = meta.uid(found)
+        self._reconciler.enqueue(key)
+
     async def _reconcile(self, key: str) -> Result:
         service, found = self._services.get(key), self._endpoints.get(key)
-        if service is None:
-            if found is not None and meta.labels(found).get(MANAGED_BY) == MANAGER:
+        if service is None and found is not None:
+            ours = meta.labels(found).get(MANAGED_BY) == MANAGER
+            if ours or self._abandoned.get(key) == meta.uid(found):
                 await self._delete(found)
+        self._abandoned.pop(key, None)
+        if service is None:
             return DONE
         slices = self._slices.by_index(SERVICE_INDEX, key)
         if not endpoints.is_managed(service) or not slices:

@@ -91,6 +91,7 @@ async def test_slices_follow_endpoints_that_people_write() -> None:
         await until_mirrored(world, "10.0.0.2")
         await world.client.delete(kinds.SERVICE, "db", "default")
         await until_mirrored(world)
+        await world.until("they go with it", lambda: world.gone(kinds.ENDPOINTS, "db"))
 
 
 async def test_endpoints_come_and_go_with_their_service() -> None:
