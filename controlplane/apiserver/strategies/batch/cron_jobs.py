@@ -44,7 +44,9 @@ class CronJobStrategy(DeclaredStrategy):
     def default(self, obj: Object) -> None:
         """The jobs get their own defaults when they are created."""
         super().default(obj)
-        job = section(section(obj["spec"], "jobTemplate"), "spec")
+        template = section(obj["spec"], "jobTemplate")
+        section(template, "metadata")
+        job = section(template, "spec")
         default_pod_template(section(job, "template"))
         default_failure_policy(job)
 

@@ -45,6 +45,8 @@ class EndpointSliceStrategy(BaseStrategy):
 
     def default(self, obj: Object) -> None:
         fill(obj, "endpoints", [])
+        for endpoint in obj["endpoints"]:
+            fill(endpoint, "conditions", {})
         for port in items(obj, "ports"):
             fill(port, "name", "")
             fill_zero(port, "protocol", "TCP")

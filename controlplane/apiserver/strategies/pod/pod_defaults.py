@@ -142,9 +142,12 @@ def _default_handler(handler: Object | None) -> None:
 
 
 def _default_field_reference(source: Object | None) -> None:
-    reference = (source or {}).get("fieldRef")
-    if reference is not None:
+    if source is None:
+        return
+    if (reference := source.get("fieldRef")) is not None:
         fill_zero(reference, "apiVersion", "v1")
+    if (reference := source.get("resourceFieldRef")) is not None:
+        fill(reference, "divisor", "0")  # Go cannot leave it out, and means 1 by this.
 
 
 def _host_ports_from_ports(container: Object) -> None:
@@ -206,6 +209,7 @@ def _default_volume(volume: Object) -> None:
             fill(volume[field], name, value)
     claim = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")
     if claim is not None:
+        section(claim, "metadata")
         fill(section(claim, "spec"), "volumeMode", "Filesystem")
     if (image := volume.get("image")) is not None:
         fill_zero(image, "pullPolicy", pull_policy(image.get("reference") or ""))
