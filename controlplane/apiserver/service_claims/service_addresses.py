@@ -147,7 +147,11 @@ class ServiceAddresses:
             return _Taken(self._claims, new, "", address_of(old))
         wanted, had = address_of(new), address_of(old)
         self._choose_family(new)
-        if dry_run or (wanted and wanted == had):
+        if wanted and wanted == had:
+            return Nothing()
+        if wanted:
+            self._check_range(wanted, new)
+        if dry_run:
             return Nothing()
         address = wanted or await self._draw(new)
         mine = not wanted or await self._take(wanted, new)
@@ -174,11 +178,7 @@ class ServiceAddresses:
         if address:
             await self._claims.release(address, old)
 
-    async def _take(self, address: str, service: Object) -> bool:
-        """False if the service has a claim on it already, which then is not this write's.
-
-        It is left from a creation with an unknown outcome, or one is running right now.
-        """
+    def _check_range(self, address: str, service: Object) -> None:
         if not self._range.holds(address):
             raise _invalid(
                 service,
@@ -186,6 +186,12 @@ class ServiceAddresses:
                 f"failed to allocate IP {address}: the provided IP is not in the valid range. "
                 f"The range of valid IPs is {self._range.network}",
             )
+
+    async def _take(self, address: str, service: Object) -> bool:
+        """False if the service has a claim on it already, which then is not this write's.
+
+        It is left from a creation with an unknown outcome, or one is running right now.
+        """
         claim = await self._claims.take(address, service)
         if claim is not None and parent(claim) != meta.key(service):
             raise _invalid(

@@ -11,6 +11,8 @@ from podling.kube.objects import errors, meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
+_ALLOCATED = "provided port is already allocated"
+
 
 def ports_of(service: Object | None) -> set[int]:
     """The node ports a Service has."""
@@ -57,12 +59,14 @@ class ServiceNodePorts:
                     f"The range of valid ports is {RANGE[0]}-{RANGE[-1]}",
                 )
         if dry_run:
+            if wanted and (taken := wanted & await self._ports.used()):
+                raise _invalid(new, min(taken), _ALLOCATED)
             return Nothing()
         missing = _unallocated(new)
         try:
             drawn = await self._ports.take(wanted, len(missing))
         except PortTaken as error:
-            raise _invalid(new, error.port, "provided port is already allocated") from error
+            raise _invalid(new, error.port, _ALLOCATED) from error
         for places, number in zip(missing, drawn, strict=True):
             for holder, field in places:
                 holder[field] = number
