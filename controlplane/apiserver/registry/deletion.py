@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from msgspec import structs
 
 from podling.controlplane.apiserver.request.options import FOREGROUND, ORPHAN, DeleteOptions
-from podling.kube.kinds import NAMESPACE, Kind
+from podling.kube.kinds import EVENT, NAMESPACE, Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.meta import Object
 
@@ -96,7 +96,9 @@ def plan_deletion(
     `obj` is the caller's to change.
     """
     metadata = obj["metadata"]
-    finalizers = _propagate(meta.finalizers(obj), options.propagation_policy)
+    # The garbage collector does not watch events, so it would never take its finalizer away.
+    policy = "" if kind == EVENT else options.propagation_policy
+    finalizers = _propagate(meta.finalizers(obj), policy)
     changed = finalizers != meta.finalizers(obj)
     if finalizers:
         metadata["finalizers"] = finalizers
@@ -111,16 +113,25 @@ def plan_deletion(
         if kind == NAMESPACE:
             obj.setdefault("status", {})["phase"] = "Terminating"
         return Mark(obj)
-    remaining = metadata.get("deletionGracePeriodSeconds") or 0
-    if grace < remaining:
-        began = timestamps.parse_time(metadata["deletionTimestamp"]) - remaining
-        metadata["deletionTimestamp"] = timestamps.format_time(began + grace)
-        metadata["deletionGracePeriodSeconds"] = grace
+    # The object's own period does not replace one that an earlier delete has named.
+    shortens = not grace or options.grace_period_seconds is not None
+    if shortens and grace < (metadata.get("deletionGracePeriodSeconds") or 0):
+        _shorten(metadata, grace, now)
         changed = True
-        _count_generation(metadata)
     if is_finished(kind, obj):
         return Remove()
     return Mark(obj) if changed else Keep()
+
+
+def _shorten(metadata: Object, grace: int, now: float) -> None:
+    """The new period counts from the first delete, but does not end in the past."""
+    end = timestamps.parse_time(metadata["deletionTimestamp"])
+    end += grace - metadata["deletionGracePeriodSeconds"]
+    if end < now:
+        end, grace = now, min(grace, 1)  # With 0 it would go before its node has stopped it.
+    metadata["deletionTimestamp"] = timestamps.format_time(end)
+    metadata["deletionGracePeriodSeconds"] = grace
+    _count_generation(metadata)
 
 
 def _propagate(finalizers: list[str], policy: str) -> list[str]:

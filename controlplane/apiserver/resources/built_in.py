@@ -54,7 +54,16 @@ SERVED = frozenset(
 RESET = {"": field_set("status"), "status": field_set("spec")}
 """Of kinds that have a status."""
 VERSION_RULES: Mapping[str, VersionRules] = {"events.k8s.io/v1 Event": validate_new_event}
-RETURN_DELETED_OBJECTS = frozenset({kinds.POD, kinds.SERVICE, kinds.SERVICE_ACCOUNT})
+RETURN_DELETED_OBJECTS = frozenset(
+    {
+        kinds.CSI_DRIVER, kinds.CSI_NODE, kinds.DEVICE_CLASS, kinds.DEVICE_TAINT_RULE,
+        kinds.PERSISTENT_VOLUME, kinds.PERSISTENT_VOLUME_CLAIM, kinds.POD, kinds.POD_TEMPLATE,
+        kinds.RESOURCE_CLAIM, kinds.RESOURCE_CLAIM_TEMPLATE, kinds.RESOURCE_QUOTA,
+        kinds.RESOURCE_SLICE, kinds.SERVICE, kinds.SERVICE_ACCOUNT, kinds.STORAGE_CLASS,
+        kinds.VOLUME_ATTACHMENT, kinds.VOLUME_ATTRIBUTES_CLASS,
+    }
+)  # fmt: skip
+"""Generated clients decode the answer to a delete of these as the object."""
 
 
 def built_in(config: StrategyConfig) -> list[Resource]:

@@ -4,8 +4,19 @@ from typing import Any
 
 import pytest
 
+from podling.controlplane.apiserver.registry.deletion import Mark, plan_deletion
+from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.storage.interface import Unavailable, WriteResult
-from podling.kube.kinds import JOB
+from podling.kube.kinds import (
+    EVENT,
+    JOB,
+    POD,
+    POD_TEMPLATE,
+    RESOURCE_CLAIM,
+    RESOURCE_QUOTA,
+    STORAGE_CLASS,
+    Kind,
+)
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
 from tests.controlplane.apiserver.smallest import smallest
@@ -89,6 +100,21 @@ async def test_the_pods_of_a_job_stay_unless_the_deletion_says_otherwise(
     assert ("child pods are preserved by default" in reply.headers.get("Warning", "")) is warned
 
 
+@pytest.mark.parametrize("policy", ["Foreground", "Orphan"])
+async def test_an_event_does_not_wait_for_the_garbage_collector(api: Api, policy: str) -> None:
+    """Which does not watch events, and so would never let it go."""
+    await api.create(EVENT.path("default"), smallest(EVENT))
+    await api.delete(EVENT.path("default", "a"), {"propagationPolicy": policy})
+    assert (await api.get(EVENT.path("default", "a"))).status == 404
+
+
+@pytest.mark.parametrize("kind", [STORAGE_CLASS, RESOURCE_QUOTA, POD_TEMPLATE, RESOURCE_CLAIM])
+async def test_some_kinds_answer_with_the_object(api: Api, kind: Kind) -> None:
+    """Generated clients decode the answer as one."""
+    await api.create(kind.path("default"), smallest(kind))
+    assert (await api.delete(kind.path("default", "a"))).json["kind"] == kind.kind
+
+
 async def test_options_may_stand_in_the_query(api: Api) -> None:
     await api.create(CONFIG_MAPS, config_map("a"))
     marked = (await api.delete(f"{CONFIG_MAPS}/a?propagationPolicy=Foreground")).json
@@ -148,6 +174,23 @@ async def test_a_running_pod_has_its_grace(api: Api) -> None:
     assert shorter["deletionTimestamp"] == "2023-11-14T22:13:25Z"
     assert (await api.delete(f"{PODS}/a", {"gracePeriodSeconds": 0})).status == 200
     assert (await api.get(f"{PODS}/a")).status == 404
+
+
+async def test_a_delete_that_names_no_grace_leaves_the_one_that_was_given(api: Api) -> None:
+    await bound_pod(api, terminationGracePeriodSeconds=20)
+    marked = (await api.delete(f"{PODS}/a", {"gracePeriodSeconds": 300})).json
+    assert (await api.delete(f"{PODS}/a")).json == marked
+
+
+@pytest.mark.parametrize(("grace", "left"), [(5, 1), (0, 0)])
+def test_a_grace_is_not_shortened_into_the_past(grace: int, left: int) -> None:
+    began = plan_deletion(POD, config_map("a", **FINALIZED), DeleteOptions(), grace=60, now=0)
+    assert isinstance(began, Mark)
+    options = DeleteOptions(grace_period_seconds=grace)
+    shortened = plan_deletion(POD, began.marked, options, grace=grace, now=30)
+    assert isinstance(shortened, Mark)
+    assert shortened.marked["metadata"]["deletionTimestamp"] == "1970-01-01T00:00:30Z"
+    assert shortened.marked["metadata"]["deletionGracePeriodSeconds"] == left
 
 
 async def test_a_finished_pod_goes_at_once(api: Api) -> None:
