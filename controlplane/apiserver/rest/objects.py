@@ -82,6 +82,11 @@ class ObjectRequest(Struct, frozen=True):
     def name(self) -> str:
         return self.route.name
 
+    @property
+    def applies(self) -> bool:
+        """Whether it is a server-side apply."""
+        return negotiation.media_type(self.http.header("content-type")) == PatchType.APPLY
+
 
 class RestObjects:
     """Implements the verbs; every method raises ApiError or StorageError."""
@@ -225,8 +230,8 @@ class RestObjects:
     async def patch(self, request: ObjectRequest) -> ApiResponse:
         """A PATCH, of the object or of its status."""
         call = self.call(request, "PatchOptions")
-        if negotiation.media_type(request.http.header("content-type")) == PatchType.APPLY:
-            return await self._apply(request, call)
+        if request.applies:
+            return await self._upsert(request, await self.apply_change(request, call), call)
         change = await self.patch_change(request, call)
         updated = await self._registry.update(
             request.stored,
@@ -238,8 +243,10 @@ class RestObjects:
         )
         return await self.written(request, updated, call)
 
-    async def _apply(self, request: ObjectRequest, call: Call) -> ApiResponse:
-        """Server-side apply, which makes the object if it is not there."""
+    async def apply_change(
+        self, request: ObjectRequest, call: Call
+    ) -> Callable[[Object | None], Object]:
+        """What a server-side apply does to an object, or makes of none. Raises for a bad body."""
         resource, subresource = request.resource, request.route.subresource
         check = partial(resource.structure.check, keep_empty=True)
         applied = await self.configuration(request, call, request.kind, resource.schema, check)
@@ -256,7 +263,7 @@ class RestObjects:
             )  # fmt: skip
             return _accept(request, merged, call, ())
 
-        return await self._upsert(request, change, call)
+        return change
 
     async def configuration(
         self, request: ObjectRequest, call: Call, kind: Kind, schema: Schema, check: Check

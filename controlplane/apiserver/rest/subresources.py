@@ -10,11 +10,10 @@ from functools import partial
 
 import orjson
 
-from podling.controlplane.apiserver.registry import patching
+from podling.controlplane.apiserver.registry import object_meta, patching
 from podling.controlplane.apiserver.registry.registry import Call, Change, Registry
-from podling.controlplane.apiserver.request import negotiation, warning_headers
+from podling.controlplane.apiserver.request import warning_headers
 from podling.controlplane.apiserver.request.messages import ApiResponse, json_response
-from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.request.options import WriteOptions, delete_options
 from podling.controlplane.apiserver.request.structure import accept
 from podling.controlplane.apiserver.resources.record import Subresource
@@ -27,6 +26,7 @@ from podling.controlplane.apiserver.rest.streams import SUBRESOURCES as CONNECTE
 from podling.controlplane.apiserver.rest.streams import RestStreams
 from podling.controlplane.apiserver.rest.token_requests import TokenRequests
 from podling.controlplane.apiserver.strategies.autoscaling import scale
+from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.certificates import certificate_requests
 from podling.controlplane.apiserver.strategies.pod import binding
 from podling.kube import schema, schema_table
@@ -95,7 +95,7 @@ class RestSubresources:
     async def _change_scale(self, request: ObjectRequest) -> ApiResponse:
         verb = "PatchOptions" if request.route.verb == "patch" else "UpdateOptions"
         call, scaling = self._objects.call(request, verb), request.stored.scaling
-        if negotiation.media_type(request.http.header("content-type")) == PatchType.APPLY.value:
+        if request.applies:
             change = await self._applied_scale(request, call)
         else:
             change = await self._changed_scale(request, call)
@@ -134,6 +134,7 @@ class RestSubresources:
 
         def change(old: Object) -> Object:
             new = wanted(scaling.scale_of(old))
+            _check_names(request, new)
             _check_scale(request, new)
             return scale.apply_scale(old, new, scaling)
 
@@ -166,7 +167,8 @@ class RestSubresources:
         """Decide about a CertificateSigningRequest; nothing else of it changes."""
         if request.route.verb == "patch":
             call = self._objects.call(request, "PatchOptions")
-            wanted = await self._objects.patch_change(request, call)
+            read = self._objects.apply_change if request.applies else self._objects.patch_change
+            wanted: Change = await read(request, call)
         else:
             call = self._objects.call(request, "UpdateOptions")
             body = orjson.dumps(await self._objects.body(request, call))
@@ -219,19 +221,17 @@ class RestSubresources:
         return json_response(issued, status=201, headers=warning_headers.encode(call.warnings))
 
     async def _finalize(self, request: ObjectRequest) -> ApiResponse:
-        """Replaces `spec.finalizers` of a namespace, and nothing else."""
+        """An update of a namespace in which `spec.finalizers` changes, too."""
         call = self._objects.call(request, "UpdateOptions")
-        body = await self._objects.body(request, call)
-        finalizers = (body.get("spec") or {}).get("finalizers") or []
-        version = meta.resource_version(body)
+        obj = await self._objects.body(request, call)
+        object_meta.check_identity(request.kind, obj, "", request.name)
+        body = orjson.dumps({"spec": {}, **obj})
 
         def change(old: Object) -> Object:
-            spec = {**(old.get("spec") or {}), "finalizers": finalizers}
-            if not finalizers:
-                spec.pop("finalizers")
-            metadata = {**old["metadata"], "resourceVersion": version or meta.resource_version(old)}
-            new = {**old, "metadata": metadata, "spec": spec}
-            if wrong := request.stored.strategy.validate_update(new, old):
+            new = _loads(body)
+            restore(new, old, "status")
+            wrong = object_meta.finalizer_errors(new, old)
+            if wrong := wrong + request.stored.strategy.validate_update(new, old):
                 raise errors.Invalid(kind=request.kind, name=request.name, errors=wrong)
             return new
 
@@ -270,7 +270,7 @@ def _check_scale(request: ObjectRequest, given: Object) -> None:
 
 
 def _check_names(request: ObjectRequest, body: Object) -> None:
-    """The body of a pod's subresource may name the pod, and then must name this one."""
+    """The body of a subresource may name the object, and then must name this one."""
     for what, given, expected in (
         ("name", meta.name(body), request.name),
         ("namespace", meta.namespace(body), request.namespace),

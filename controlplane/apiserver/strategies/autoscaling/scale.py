@@ -81,12 +81,13 @@ def configuration(kind: Kind, scale: Object, scaling: Scaling) -> Object:
 
 
 def apply_scale(obj: Object, scale: Object, scaling: Scaling) -> Object:
-    """A copy of the object with the Scale's count, and its resourceVersion if it has one."""
+    """A copy of the object with the Scale's count, and the preconditions that it has."""
     replicas = (scale.get("spec") or {}).get("replicas") or 0
     new = scaling.set_replicas(obj, replicas)
     new["metadata"] = dict(meta.metadata(obj))
-    if version := meta.resource_version(scale):
-        new["metadata"]["resourceVersion"] = version
+    for field in ("uid", "resourceVersion"):
+        if given := meta.metadata(scale).get(field):
+            new["metadata"][field] = given
     return new
 
 
