@@ -6,6 +6,7 @@ demands, they are checked in the version of the request. Pure but for a webhook.
 
 import copy
 
+from podling.controlplane.apiserver.registry.object_meta import finalizer_errors
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.kube.objects.errors import FieldError
@@ -33,7 +34,7 @@ def validate_status(
 ) -> list[FieldError]:
     """What is wrong with a write to `/status`."""
     if version is None or version.conversion is None or not version.conversion.validates_alone:
-        return strategy.validate_status(new, old)
+        return finalizer_errors(new, old) + strategy.validate_status(new, old)
     return version.strategy.validate_status(*_converted(version, new, old))
 
 

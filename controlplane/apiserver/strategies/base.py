@@ -7,7 +7,6 @@ from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.strategy import Part, WriteContext
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
-    validate_annotations,
     validate_metadata,
 )
 from podling.kube.kinds import Kind
@@ -30,9 +29,14 @@ class BaseStrategy:
     new_status: ClassVar[Object] = {}
     """The status of a new object, where there is one. No later status lacks these fields, which
     typed clients require."""
-    status_metadata: ClassVar[tuple[str, ...]] = ("annotations",)
-    """What of the metadata a write to `/status` may change: some controllers note there what they
-    did."""
+    status_metadata: ClassVar[tuple[str, ...]] = (
+        "annotations",
+        "labels",
+        "finalizers",
+        "ownerReferences",
+    )
+    """What of the metadata a write to `/status` may change: a controller notes there what it did,
+    and that of load balancers sets its finalizer this way."""
     has_generation: bool = False
     """metadata.generation counts the changes of `generation_of`."""
 
@@ -87,7 +91,9 @@ class BaseStrategy:
             new["status"] = status
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        return validate_annotations(meta.annotations(new), "metadata.annotations")
+        if meta.metadata(new) == meta.metadata(old):
+            return []
+        return new_errors(lambda obj: BaseStrategy.validate(self, obj), new, old)
 
     def prepare_delete(self, obj: Object, context: WriteContext) -> None:
         """Nothing but its finalizers holds it."""

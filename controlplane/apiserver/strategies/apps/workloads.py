@@ -82,6 +82,7 @@ class ReplicaSetStrategy(WorkloadStrategy):
 
 
 class DeploymentStrategy(WorkloadStrategy):
+    status_metadata = ("annotations", "finalizers", "ownerReferences")
     defaults = Defaults(
         {
             "spec.replicas": 1,

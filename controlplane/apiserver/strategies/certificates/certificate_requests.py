@@ -175,7 +175,6 @@ def approve(new: Object, old: Object, now: float) -> list[FieldError]:
 
 class CertificateSigningRequestStrategy(DeclaredStrategy):
     has_status = True
-    status_metadata = ("annotations", "labels", "finalizers", "ownerReferences")
     rules = (
         under(
             "spec",

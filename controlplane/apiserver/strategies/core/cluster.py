@@ -9,7 +9,6 @@ from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
     finalizer_domain_errors,
-    validate_labels,
 )
 from podling.controlplane.apiserver.strategies.validation.resource_validation import (
     validate_quantity,
@@ -75,7 +74,6 @@ class NamespaceStrategy(BaseStrategy):
 
 class NodeStrategy(BaseStrategy):
     has_status = True
-    status_metadata = ("annotations", "labels")
 
     def default(self, obj: Object) -> None:
         spec = section(obj, "spec")
@@ -92,11 +90,7 @@ class NodeStrategy(BaseStrategy):
         """A node agent registers itself with its status, so that stays."""
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        return [
-            *super().validate_status(new, old),
-            *validate_labels(meta.labels(new), "metadata.labels"),
-            *new_errors(_validate_node_status, new, old),
-        ]
+        return super().validate_status(new, old) + new_errors(_validate_node_status, new, old)
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}

@@ -6,6 +6,7 @@ Source: kube-apiserver's `apis/networking/validation`, texts included.
 import re
 from typing import Any, ClassVar
 
+from podling.controlplane.apiserver.strategies.base import new_errors
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.filling import fill
 from podling.controlplane.apiserver.strategies.validation import ip_validation
@@ -125,7 +126,6 @@ class IngressStrategy(DeclaredStrategy):
     has_status = True
     has_generation = True
     new_status: ClassVar[Object] = {"loadBalancer": {}}
-    status_metadata = ("annotations", "labels", "finalizers", "ownerReferences")
     rules = (
         under(
             "spec",
@@ -164,6 +164,10 @@ class IngressStrategy(DeclaredStrategy):
             path = f"annotations.{CLASS_ANNOTATION}"
             errors.append(FieldError.invalid(path, annotation, detail))
         return errors
+
+    def validate_update(self, new: Object, old: Object) -> list[FieldError]:
+        """Class and annotation have to agree only at the creation."""
+        return new_errors(super().validate, new, old)
 
     def warnings(self, obj: Object) -> list[str]:
         named = value_at(obj, "spec.ingressClassName") is not None

@@ -50,6 +50,7 @@ def _bare(spec: Object, path: str) -> list[FieldError]:
 
 class PodStrategy(BaseStrategy):
     has_status = True
+    status_metadata = ("annotations", "labels", "finalizers")
     has_generation = True
     parts = POD_PARTS
 
@@ -67,6 +68,11 @@ class PodStrategy(BaseStrategy):
             obj["status"]["conditions"] = conditions.set_condition(
                 (), "PodScheduled", "False", "SchedulingGated", text, context.now
             )
+
+    def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
+        if "resources" not in new["spec"]:  # An older client drops the field.
+            restore(new["spec"], old["spec"], "resources")
+        super().prepare_update(new, old, context)
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}

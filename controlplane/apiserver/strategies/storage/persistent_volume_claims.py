@@ -105,7 +105,6 @@ def _resize_states(states: Object, path: str) -> list[FieldError]:
 class PersistentVolumeClaimStrategy(DeclaredStrategy):
     has_status = True
     new_status: ClassVar[Object] = {"phase": "Pending"}
-    status_metadata = ("annotations", "labels", "finalizers", "ownerReferences")
     rules = (
         under(
             "spec",

@@ -146,7 +146,6 @@ INLINE_RULES = (
 
 class PersistentVolumeStrategy(DeclaredStrategy):
     has_status = True
-    status_metadata = ("annotations", "labels", "finalizers", "ownerReferences")
     rules = (
         under(
             "spec",

@@ -262,7 +262,7 @@ async def test_status_is_not_written_through_the_object(api: Api) -> None:
 async def test_a_write_to_status_changes_nothing_else(api: Api) -> None:
     created = await api.create(PODS, pod("a"))
     patch = {
-        "metadata": {"labels": {"a": "b"}},
+        "metadata": {"generateName": "b"},
         "spec": {"nodeName": "x"},
         "status": {"phase": "Running"},
     }
@@ -270,7 +270,7 @@ async def test_a_write_to_status_changes_nothing_else(api: Api) -> None:
     assert reply.status == 200, reply.body
     assert reply.json["status"]["phase"] == "Running"
     assert reply.json["spec"] == created["spec"]
-    assert "labels" not in reply.json["metadata"]
+    assert "generateName" not in reply.json["metadata"]
     assert reply.json["metadata"].get("generation") == created["metadata"].get("generation")
 
 

@@ -251,3 +251,9 @@ def test_what_is_accepted_with_a_warning(kind: Kind, changes: Changes, expected:
     assert refusals(kind, {**VALID[kind], **changes}) == []
     [warning] = STRATEGIES[kind].warnings(created(kind, {**VALID[kind], **changes}))
     assert expected in warning
+
+
+def test_an_ingress_that_has_a_class_may_be_annotated_with_another() -> None:
+    """Its class may be the default one, which its manifest knows nothing of."""
+    annotated = {"metadata.annotations": {"kubernetes.io/ingress.class": "two"}}
+    assert update_refusals(kinds.INGRESS, annotated, {"spec.ingressClassName": "one"}) == []

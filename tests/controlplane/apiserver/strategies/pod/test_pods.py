@@ -331,7 +331,7 @@ def test_a_write_to_the_pod_leaves_its_status_and_the_other_way_round() -> None:
     new = copy.deepcopy(old)
     change_image(new)
     new["status"] = {"phase": "Running"}
-    new["metadata"]["labels"] = {"a": "b"}
+    new["metadata"]["ownerReferences"] = [{"name": "a"}]
     strategy.prepare_status(new, old, NOW)
     assert new["spec"] == old["spec"]
     assert new["metadata"] == old["metadata"]
