@@ -144,10 +144,10 @@ class ObjectContract:
         after = await client.update(kinds.POD, both)
         assert after["status"]["phase"] == "Pending"
         assert meta.labels(after) == {"a": "b"}
-        both["metadata"] = {**after["metadata"], "labels": {}}
+        both |= {"metadata": after["metadata"], "spec": {**made["spec"], "nodeName": "other"}}
         after = await client.update(kinds.POD, both, "status")
         assert after["status"]["phase"] == "Running"
-        assert meta.labels(after) == {"a": "b"}
+        assert after["spec"] == made["spec"]
 
     async def test_patches_of_every_type_change_what_they_name(self, client: Client) -> None:
         made = await client.create(kinds.CONFIG_MAP, config_map(data={"a": "1", "b": "2"}))
