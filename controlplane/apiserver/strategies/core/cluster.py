@@ -90,7 +90,10 @@ class NodeStrategy(BaseStrategy):
         """A node agent registers itself with its status, so that stays."""
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        return super().validate_status(new, old) + new_errors(_validate_node_status, new, old)
+        return [
+            *super().validate_status(new, old),
+            *new_errors(_validate_node_status, new, old),
+        ]
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}

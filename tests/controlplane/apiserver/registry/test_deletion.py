@@ -7,16 +7,8 @@ import pytest
 from podling.controlplane.apiserver.registry.deletion import Mark, plan_deletion
 from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.storage.interface import Unavailable, WriteResult
-from podling.kube.kinds import (
-    EVENT,
-    JOB,
-    POD,
-    POD_TEMPLATE,
-    RESOURCE_CLAIM,
-    RESOURCE_QUOTA,
-    STORAGE_CLASS,
-    Kind,
-)
+from podling.kube import kinds
+from podling.kube.kinds import EVENT, JOB, POD
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
 from tests.controlplane.apiserver.smallest import smallest
@@ -106,13 +98,6 @@ async def test_an_event_does_not_wait_for_the_garbage_collector(api: Api, policy
     await api.create(EVENT.path("default"), smallest(EVENT))
     await api.delete(EVENT.path("default", "a"), {"propagationPolicy": policy})
     assert (await api.get(EVENT.path("default", "a"))).status == 404
-
-
-@pytest.mark.parametrize("kind", [STORAGE_CLASS, RESOURCE_QUOTA, POD_TEMPLATE, RESOURCE_CLAIM])
-async def test_some_kinds_answer_with_the_object(api: Api, kind: Kind) -> None:
-    """Generated clients decode the answer as one."""
-    await api.create(kind.path("default"), smallest(kind))
-    assert (await api.delete(kind.path("default", "a"))).json["kind"] == kind.kind
 
 
 async def test_options_may_stand_in_the_query(api: Api) -> None:
@@ -258,3 +243,12 @@ async def test_a_collection_that_fails_halfway_says_so(api: Api) -> None:
     again = await api.delete(CONFIG_MAPS)
     assert again.status == 200
     assert (await api.get(CONFIG_MAPS)).json["items"] == []
+
+
+async def test_a_deletion_is_answered_with_the_type_that_clients_expect(api: Api) -> None:
+    """The Python client fails on a Status where it wants a StorageClass."""
+    for kind in (kinds.STORAGE_CLASS, kinds.CSI_DRIVER, kinds.RESOURCE_QUOTA, kinds.SECRET):
+        namespace = "default" if kind.namespaced else ""
+        created = await api.create(kind.path(namespace), smallest(kind))
+        reply = await api.delete(kind.path(namespace, created["metadata"]["name"]))
+        assert reply.json["kind"] == ("Status" if kind == kinds.SECRET else kind.kind)

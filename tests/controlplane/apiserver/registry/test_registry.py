@@ -148,6 +148,7 @@ async def test_a_dry_run_stores_nothing(api: Api) -> None:
     reply = await api.post(f"{CONFIG_MAPS}?dryRun=All", config_map("a"))
     assert reply.status == 201
     assert reply.json["metadata"]["uid"]
+    assert "resourceVersion" not in reply.json["metadata"]
     assert api.storage.revision == before
     await api.create(CONFIG_MAPS, config_map("a"))
     again = await api.post(f"{CONFIG_MAPS}?dryRun=All", config_map("a"))
