@@ -69,6 +69,11 @@ class PodStrategy(BaseStrategy):
                 (), "PodScheduled", "False", "SchedulingGated", text, context.now
             )
 
+    def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
+        if "resources" not in new["spec"]:  # An older client drops the field.
+            restore(new["spec"], old["spec"], "resources")
+        super().prepare_update(new, old, context)
+
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}
         return [
