@@ -13,7 +13,7 @@ from podling.launcher.backups import archive, schedule
 from podling.launcher.backups.schedule import Schedule
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.layout import Layout
-from podling.launcher.private_files import locked
+from podling.launcher.private_files import LOCK_SECONDS, locked
 from podling.launcher.waiting import Deadline
 
 
@@ -37,7 +37,7 @@ def backup(
     """
     cluster = cluster_file.load(layout.cluster_file)
     path = path or layout.backups
-    with locked(layout.busy("backup")):
+    with locked(layout.busy("backup"), Deadline(LOCK_SECONDS, say), "another backup"):
         if scheduled:
             if planned := schedule.load(layout):
                 _follow(layout, planned)
@@ -66,7 +66,7 @@ def _follow(layout: Layout, planned: Schedule) -> None:
 
 
 def _save(layout: Layout, path: Path) -> None:
-    archive.save(layout, path)
+    archive.save(layout, path, say)
     click.echo(f"saved {path}")
 
 
@@ -75,5 +75,5 @@ def _save(layout: Layout, path: Path) -> None:
 def restore(layout: Layout, path: Path, spec: ClusterSpec, new_keys: bool) -> None:
     """A command of its own, so that `up` imports the store only when it has a backup to read."""
     say(f"restoring {path}")
-    with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS)):
+    with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS, say)):
         archive.restore(layout, path, spec, new_keys=new_keys)

@@ -132,7 +132,7 @@ def up(
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("on up to two more machines, within an hour:")
-        click.echo(f"  {Administration(layout, system_wall_clock).join_command(uses=2)}")
+        click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
         if cluster.has_private_network:
             say(UNENCRYPTED)
 

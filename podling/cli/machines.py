@@ -28,7 +28,7 @@ from podling.launcher.waiting import Deadline
 @click.pass_obj
 def join(layout: Layout, /, address: str, token: str, timeout: float, **machine: str) -> None:
     """Add this machine to the cluster that has a replica at ADDRESS."""
-    launcher, deadline = local_cluster(layout), Deadline(timeout)
+    launcher, deadline = local_cluster(layout), Deadline(timeout, say)
     spec = joining.JoinSpec(address, Token.parse(token), **machine)
     with launcher.one_at_a_time(deadline):
         joining.join(layout, spec, system_wall_clock, deadline, say)
@@ -50,7 +50,7 @@ def token() -> None:
 @click.pass_obj
 def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
     """Print a `podling join` command with a new token."""
-    administration = Administration(layout, system_wall_clock)
+    administration = Administration(layout, system_wall_clock, say)
     click.echo(administration.join_command(uses, ttl, nodes_only=nodes_only))
 
 
@@ -60,7 +60,7 @@ def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
 def list_tokens(layout: Layout) -> None:
     """Show the tokens; their secrets are not kept."""
     rows = [("ID", "EXPIRES", "ADMITS", "USES LEFT", "USED BY")]
-    for grant in Administration(layout, system_wall_clock).tokens():
+    for grant in Administration(layout, system_wall_clock, say).tokens():
         expired = grant.expiration <= system_wall_clock()
         expires = "expired" if expired else timestamps.format_time(grant.expiration)
         admits = "nodes" if grant.nodes_only else "replicas,nodes"
@@ -76,7 +76,7 @@ def list_tokens(layout: Layout) -> None:
 def revoke(layout: Layout, token_id: str) -> None:
     """Revoke a token; machines that joined with it stay."""
     token_id = token_id.partition(".")[0]
-    Administration(layout, system_wall_clock).revoke(token_id)
+    Administration(layout, system_wall_clock, say).revoke(token_id)
     click.echo(f"revoked {token_id}")
 
 
@@ -92,7 +92,7 @@ def machine() -> None:
 def remove(layout: Layout, name: str) -> None:
     """Remove a machine for good, with its replica and its Node. Drain one that still runs first."""
     say(f"removing {name} from the store, and its Node")
-    removed = Administration(layout, system_wall_clock).remove(name)
+    removed = Administration(layout, system_wall_clock, say).remove(name)
     click.echo(f"removed {name}, and revoked its certificates")
     if removed.has_replica:
         say(

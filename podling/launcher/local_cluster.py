@@ -40,7 +40,7 @@ from podling.launcher.forking import (
 from podling.launcher.layout import Layout
 from podling.launcher.machines import membership
 from podling.launcher.private_files import UNFINISHED, try_lock
-from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout, wait_for
+from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout, reported, wait_for
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers, process_table
 from podling.node.runtime.shim.process_files import StateError
@@ -49,8 +49,6 @@ LISTENER_SECONDS = 3.0
 DOWN_SECONDS = 120.0
 """How long `down` waits for another command to be done."""
 PROBE_SECONDS = 10.0
-QUIET_SECONDS = 10.0
-"""After which `up` says what it is waiting for."""
 TERM_SECONDS = 10.0
 KILL_SECONDS = 60.0
 LOCK = "launcher"
@@ -105,7 +103,7 @@ class LocalCluster:
         `tether` is the read end of a pipe: when its last write end is closed, because its
         holder ended in whatever way, the whole cluster is killed and its folder removed.
         """
-        deadline = Deadline(timeout)
+        deadline = Deadline(timeout, self._say)
         path = spec.scheduler_config
         profiles = scheduler_config.read(Path(path), self._say) if path else None
         if self.layout.cluster_file.exists():
@@ -142,8 +140,9 @@ class LocalCluster:
         """Stop every process, pods first; `purge` then forgets everything the cluster knew."""
         if not (self.layout.root / "run").exists():
             return
-        supervision.stop_service(self.layout)
-        with self.one_at_a_time(Deadline(DOWN_SECONDS)):
+        with reported(lambda: "systemd to stop the service", self._say):
+            supervision.stop_service(self.layout)
+        with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say)):
             self.stop([supervision.NAME])
             self._stop_in_order(self.running())
             self.stop([fork_client.NAME])
@@ -160,7 +159,7 @@ class LocalCluster:
         Shims, and with them the pods, only if `pods`; the fork server, which has imported the
         code that they run, only for `new_code`.
         """
-        deadline = Deadline(timeout)
+        deadline = Deadline(timeout, self._say)
         with self.one_at_a_time(deadline):
             names = self.load().process_names
             self._stop_in_order([n for n in names if pods or not n.endswith(SHIM_SUFFIX)])
@@ -306,14 +305,11 @@ class LocalCluster:
         self._check_alive(started)
 
     def _wait_ready(self, cluster: Cluster, deadline: Deadline) -> None:
-        waiting_for, quiet = "the processes are starting", Deadline(QUIET_SECONDS)
+        waiting_for = "the processes to start"
         started: dict[str, StartedProcess] = {}
 
         def ready() -> bool:
-            nonlocal waiting_for, quiet
-            if not quiet.remaining:
-                self._say(f"still waiting: {waiting_for}")
-                quiet = Deadline(QUIET_SECONDS)
+            nonlocal waiting_for
             # Looked at again each time: what was just killed may still have been there before.
             self._start_missing(cluster, started)
             self._check_not_paused(cluster)
@@ -332,7 +328,7 @@ class LocalCluster:
                     for node in cluster.nodes:
                         session.get(node.address, node.kubelet_port, "/healthz")
             except ProbeError as error:
-                waiting_for = str(error)
+                waiting_for = f"the cluster to serve ({error})"
                 return False
             self._register_again([n for n, why in unready.items() if not why], started)
             waiting_for = ", ".join(f"{n} to be Ready ({why})" for n, why in unready.items())
@@ -385,9 +381,8 @@ class LocalCluster:
                         os.kill(pid, number)
                         os.kill(pid, signal.SIGCONT)  # a paused process hears nothing else
             with contextlib.suppress(WaitTimeout):
-                wait_for(
+                Deadline(patience, self._say).wait_for(
                     lambda: all(self.pid(name) is None for name in names),
-                    patience,
                     lambda: f"{', '.join(names)} to end",
                 )
                 return

@@ -1,12 +1,16 @@
 """Waits for conditions in blocking code; the only file that sleeps."""
 
+import contextlib
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from podling.launcher.errors import LauncherError
 
 POLL_SECONDS = 0.01
+QUIET_SECONDS, REPEAT_SECONDS = 3.0, 10.0
+"""After which a command says what it waits for, and says it again."""
 
 Found = TypeVar("Found")
 
@@ -15,11 +19,35 @@ class WaitTimeout(LauncherError):
     """The condition did not come true in time; the text says which."""
 
 
-class Deadline:
-    """One time-out for all that a command waits for, in seconds from now."""
+@contextlib.contextmanager
+def reported(what: Callable[[], str], say: Callable[[str], None]) -> Iterator[None]:
+    """If the block takes long, `say` what it waits for: from a thread, since calls may block."""
+    done = threading.Event()
 
-    def __init__(self, seconds: float) -> None:
+    def report() -> None:
+        seconds = QUIET_SECONDS
+        while not done.wait(seconds):
+            say(f"waiting for {what()}")
+            seconds = REPEAT_SECONDS
+
+    thread = threading.Thread(target=report, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+
+
+class Deadline:
+    """One time-out for all that a command waits for, in seconds from now.
+
+    With `say`, every wait is `reported`.
+    """
+
+    def __init__(self, seconds: float, say: Callable[[str], None] | None = None) -> None:
         self._seconds = seconds
+        self._say = say
         self._end = time.monotonic() + seconds
 
     @property
@@ -34,10 +62,11 @@ class Deadline:
         interval: float = POLL_SECONDS,
     ) -> Found:
         """The first true value of `condition()`; raises WaitTimeout, which names `what`."""
-        while not (found := condition()):
-            if not self.remaining:
-                raise WaitTimeout(f"timed out after {self._seconds:.0f} s waiting for {what()}")
-            time.sleep(interval)
+        with reported(what, self._say) if self._say else contextlib.nullcontext():
+            while not (found := condition()):
+                if not self.remaining:
+                    raise WaitTimeout(f"timed out after {self._seconds:.0f} s waiting for {what()}")
+                time.sleep(interval)
         return found
 
 

@@ -33,8 +33,8 @@ def test_a_backup_brings_back_what_was_there_then(podling: Shell, tmp_path: Path
 def test_scheduled_backups_replace_their_own_oldest(podling: Shell, tmp_path: Path) -> None:
     folder = tmp_path / "backups"
     podling("up", "--replicas=1", "--nodes=0")
-    first = Path(podling("backup", str(folder), "--every=1s", "--keep=2").split()[-1])
-    by_hand = Path(podling("backup", str(folder)).split()[-1])
+    first = Path(podling("backup", str(folder), "--every=1s", "--keep=2").split()[1])
+    by_hand = Path(podling("backup", str(folder)).split()[1])
 
     eventually(lambda: not first.exists(), 90, lambda: "two more backups")
 

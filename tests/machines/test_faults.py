@@ -7,7 +7,7 @@ import pytest
 import podling
 from podling.launcher.waiting import wait_for
 from tests.e2e.waiting import eventually
-from tests.machines.lan import Lan, Machine
+from tests.machines.lan import Lan, Machine, join_line
 from tests.machines.register import Register
 from tests.machines.test_joining import wait_until_locked_out
 
@@ -103,7 +103,7 @@ def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[M
     with register.under_load():
         lost.power_off()
         register.is_written_from(second, third)
-        join = second("podling token create")
+        join = join_line(second("podling token create"))
         assert "podling machine remove" in lan[4].refuses(join)
         second("podling machine remove vm1")
         lan[4](join)

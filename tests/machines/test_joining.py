@@ -20,7 +20,7 @@ from podling.launcher.machines.roster import MachineError
 from podling.launcher.machines.tokens import Token
 from podling.launcher.waiting import Deadline
 from tests.e2e.waiting import eventually
-from tests.machines.lan import Lan, Machine
+from tests.machines.lan import Lan, Machine, join_line
 
 slow = pytest.mark.slow
 
@@ -112,7 +112,7 @@ def test_a_clock_that_is_off_is_refused(
 
 
 def test_a_revoked_token_is_refused(two: Lan, newcomer: Machine) -> None:
-    join = two[1]("podling token create").strip()
+    join = join_line(two[1]("podling token create"))
     two[1](f"podling token revoke {join.split()[-1]}")
     assert "revoked" in newcomer.refuses(join)
 
@@ -186,7 +186,7 @@ def wait_until_locked_out(removed: Machine, member: Machine) -> None:
 
 
 def test_a_machine_that_is_removed_loses_access_and_stops(two: Lan, newcomer: Machine) -> None:
-    join = two[1]("podling token create --nodes-only --uses 2").strip()
+    join = join_line(two[1]("podling token create --nodes-only --uses 2"))
     newcomer(f"ip address add 192.168.77.33/24 dev eth0; {join} --advertise 192.168.77.33")
     node = tls.client_context(newcomer.layout, "node-vm3")
     with closing(

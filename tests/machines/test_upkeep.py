@@ -131,7 +131,9 @@ def test_the_survivor_of_a_lost_quorum_begins_again_with_its_data(lan: Lan) -> N
     lost("podling kubectl create configmap last")
     lost.power_off()
     survivor("mkdir -p .podling/data/volumes/kept")
-    assert "no quorum" in survivor.refuses("podling backup saved")
+    refused = survivor.run("podling backup saved").stdout
+    assert "waiting for a snapshot" in refused and "Error: there is no quorum" in refused
+    assert "waiting for an API server" in survivor.run("timeout 15 podling token list").stdout
 
     survivor("podling down && podling backup saved && podling down --purge --keep-volumes")
     survivor(f"podling up --advertise {survivor.address} --restore saved")

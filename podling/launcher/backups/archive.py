@@ -17,7 +17,7 @@ import shutil
 import tarfile
 import tempfile
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from urllib.parse import quote
 
@@ -41,6 +41,7 @@ from podling.launcher.layout import Layout
 from podling.launcher.machines.administration import check_administers
 from podling.launcher.private_files import replacing, write_private
 from podling.launcher.store import snapshot_download
+from podling.launcher.waiting import reported
 
 SNAPSHOT = "snapshot"
 SETTINGS = "cluster.yaml"
@@ -55,15 +56,17 @@ class BackupError(LauncherError):
     """The text says what to do."""
 
 
-def save(layout: Layout, path: Path) -> None:
+def save(layout: Layout, path: Path, say: Callable[[str], None]) -> None:
     """Write a backup, whole or not at all. Raises LauncherError."""
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
     if cluster.etcd_servers:
         raise BackupError(f"the cluster is in an etcd: back up that, and {layout.pki}")
     with _scratch(layout) as scratch:
-        _snapshot(layout, cluster, scratch / SNAPSHOT)
+        with reported(lambda: "a snapshot of the store, which needs a quorum", say):
+            _snapshot(layout, cluster, scratch / SNAPSHOT)
         with (
+            reported(lambda: f"{path} to be written", say),
             replacing(path, durable=True) as file,
             tarfile.open(None, "w:gz", file, compresslevel=3) as archive,
         ):

@@ -1,6 +1,7 @@
 """What an administrator does on a replica's machine: tokens, and removing machines."""
 
 import json
+from collections.abc import Callable
 from http import HTTPStatus
 
 from podling.aiokit import ids
@@ -12,6 +13,7 @@ from podling.launcher.layout import Layout
 from podling.launcher.machines import membership, roster, tokens
 from podling.launcher.machines.roster import Machine, MachineError, Roster
 from podling.launcher.machines.tokens import Grant, Token
+from podling.launcher.waiting import reported
 
 SECRETS = f"/api/v1/namespaces/{roster.NAMESPACE}/secrets"
 REQUEST_SECONDS = 30.0
@@ -21,7 +23,8 @@ TOKEN_TTL = 3600.0
 class Administration:
     """The constructor and all methods raise LauncherError."""
 
-    def __init__(self, layout: Layout, clock: WallClock) -> None:
+    def __init__(self, layout: Layout, clock: WallClock, say: Callable[[str], None]) -> None:
+        self._say = say
         self._layout = layout
         self._clock = clock
         self._cluster = cluster_file.load(layout.cluster_file)
@@ -58,7 +61,7 @@ class Administration:
         for other in sorted(staying, key=lambda each: each.uid != self._me.uid):
             path = f"/v1/machines/{name}"
             try:
-                self._probe.send("DELETE", other.address, AGENT_PORT, path, b"", REQUEST_SECONDS)
+                self._send(other.name, "DELETE", other.address, AGENT_PORT, path)
                 return current.named(name)
             except ProbeError as error:
                 busy = error.status == HTTPStatus.SERVICE_UNAVAILABLE
@@ -68,9 +71,15 @@ class Administration:
     def _api(self, method: str, path: str, body: bytes = b"") -> bytes:
         address, port = self._cluster.api_address, self._cluster.api_port
         try:
-            return self._probe.send(method, address, port, path, body, REQUEST_SECONDS)
+            return self._send("an API server with a quorum", method, address, port, path, body)
         except ProbeError as error:
             raise MachineError(f"{error.message}; see: podling status") from None
+
+    def _send(
+        self, who: str, method: str, address: str, port: int, path: str, body: bytes = b""
+    ) -> bytes:
+        with reported(lambda: f"{who} to answer", self._say):
+            return self._probe.send(method, address, port, path, body, REQUEST_SECONDS)
 
 
 def check_administers(layout: Layout, cluster: cluster_file.Cluster) -> None:

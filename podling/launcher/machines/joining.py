@@ -78,7 +78,7 @@ def join(
         if hello.has_tunnel and machine.has_node:
             stack.enter_context(tunnel_probe.answering(machine.address))
         _check_mtu(probe, server)
-        offer = _request(registrar, server, "/v1/preflight", request, deadline, say)
+        offer = _request(registrar, server, "/v1/preflight", request, deadline)
     settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}")
     cluster = membership.on_machine(settings, machine, joined=True)
     membership.check_shared_volumes(cluster)
@@ -97,7 +97,7 @@ def join(
         for name in credentials.machine_identities(machine)
     }
     request = replace(request, signing_requests=signing_requests)
-    offer = _request(registrar, server, "/v1/join", request, deadline, say)
+    offer = _request(registrar, server, "/v1/join", request, deadline)
     for name, text in {**offer.files, "ca.crt": hello.authority}.items():
         write_private(layout.pki / name, text, durable=True)
     roster.save(offer.roster, layout)
@@ -188,15 +188,10 @@ def _is_open(address: str, port: int) -> bool:
 
 
 def _request(
-    probe: ApiProbe,
-    server: str,
-    path: str,
-    request: JoinRequest,
-    deadline: Deadline,
-    say: Callable[[str], None],
+    probe: ApiProbe, server: str, path: str, request: JoinRequest, deadline: Deadline
 ) -> Offer:
     """Repeated while the cluster says that it is busy."""
-    body, waiting_for = msgspec.json.encode(request), ""
+    body, waiting_for = msgspec.json.encode(request), f"{server} to answer"
 
     def attempt() -> bytes | None:
         nonlocal waiting_for
@@ -210,9 +205,7 @@ def _request(
                 ) from None
             if error.status != HTTPStatus.SERVICE_UNAVAILABLE:
                 raise MachineError(error.message) from None
-            if error.message != waiting_for:
-                waiting_for = error.message
-                say(f"waiting for {waiting_for}")
+            waiting_for = error.message
             return None
 
     answer = deadline.wait_for(attempt, lambda: waiting_for, RETRY_SECONDS)

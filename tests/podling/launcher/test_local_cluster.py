@@ -1,12 +1,14 @@
 """What the launcher of a cluster waits for, where that cannot be had of a whole cluster."""
 
 import os
+import queue
 import random
 import socket
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -80,6 +82,18 @@ def test_one_deadline_holds_for_all_of_up_and_names_what_it_waited_for(tmp_path:
     with locked(layout.busy("launcher")), pytest.raises(WaitTimeout, match="another `up`"):
         cluster.up(ClusterSpec(), 0.1)
     assert not layout.cluster_file.exists()
+
+
+@pytest.mark.slow
+def test_a_command_says_what_it_waits_for_while_it_waits(tmp_path: Path) -> None:
+    layout = Layout.at(tmp_path / "c")
+    layout.create()
+    said: queue.Queue[str] = queue.Queue()
+    cluster = LocalCluster(layout, random.Random(1), said.put)
+    with ThreadPoolExecutor() as pool, locked(layout.busy("launcher")):
+        down = pool.submit(cluster.down, purge=False)
+        assert said.get(timeout=60).startswith("waiting for another `up` or `down`")
+    down.result()
 
 
 @pytest.mark.parametrize("folder", ["data", "images", "logs", "pki", "run"])
