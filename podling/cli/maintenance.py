@@ -12,6 +12,7 @@ import click
 from podling import __version__
 from podling.cli.cluster import local_cluster, say
 from podling.cli.options import directory
+from podling.controlplane.store.machine import commands
 from podling.launcher import cluster_file, supervision
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.forking.process_lock import AlreadyRunning
@@ -121,6 +122,7 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     states = diagnosis.observe(layout, cluster)
     if plan:
         _show(upgrades.plan(states, release))
+        _show_cluster_version(diagnosis.cluster_version(states))
         return
     membership.check_not_removed(layout, me)
     step = upgrades.step(next(s for s in states if s.machine.uid == me.uid), states, release)
@@ -141,3 +143,13 @@ def _show(steps: list[upgrades.Step]) -> None:
         click.echo(f"{number}. {step.state.machine.name} (now {report.version if report else '?'})")
         for line in (*step.effects, *(f"not yet: {each}" for each in step.obstacles)):
             click.echo(f"   {line}")
+
+
+def _show_cluster_version(version: int) -> None:
+    if version >= commands.VERSION:
+        click.echo(f"the cluster version is {version}, and stays")
+    elif version:
+        click.echo(
+            f"the cluster version is {version}; it becomes {commands.VERSION} by itself after the "
+            "last replica, and older releases then cannot read the data"
+        )

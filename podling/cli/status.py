@@ -34,7 +34,9 @@ def status(layout: Layout, output: str) -> None:
         well = (
             f"nothing is wrong; the API survives the loss of {spare} of its {replicas} machine(s)"
         )
-        text = "\n".join([text, "", *_machines(machines), "", *(problems or [well])])
+        content["cluster_version"] = version = diagnosis.cluster_version(machines)
+        versions = [f"the cluster version is {version}"] if version else []
+        text = "\n".join([text, "", *_machines(machines), "", *versions, *(problems or [well])])
     elif schedule.is_overdue(layout, system_wall_clock()):
         text += "\n\nscheduled backups are overdue; see the log of the first replica's store"
     click.echo(json.dumps(content, indent=2) if output == "json" else text)

@@ -121,7 +121,7 @@ def _node(name: str, address: str) -> NodeEntry:
         name=name,
         address=address,
         kubelet_port=_free_port(address, KUBELET_PORT),
-        dns_port=DNS_PORT if _is_free(address, DNS_PORT) else DNS_PORT_UNPRIVILEGED,
+        dns_port=DNS_PORT if is_free(address, DNS_PORT) else DNS_PORT_UNPRIVILEGED,
     )
 
 
@@ -138,7 +138,8 @@ def _try_listen(address: str, port: int) -> socket.socket | None:
     return listener
 
 
-def _is_free(address: str, port: int) -> bool:
+def is_free(address: str, port: int) -> bool:
+    """Whether a TCP server could listen there; asking keeps none from doing so."""
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
         try:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -149,7 +150,7 @@ def _is_free(address: str, port: int) -> bool:
 
 
 def _free_port(address: str, preferred: int) -> int:
-    if _is_free(address, preferred):
+    if is_free(address, preferred):
         return preferred
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
         probe.bind((address, 0))

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import podling
+from podling.controlplane.store.machine import commands
 from podling.launcher.waiting import wait_for
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, Machine, join_line
@@ -133,5 +134,7 @@ def test_machines_are_upgraded_one_by_one_while_pods_run(three: list[Machine]) -
         for machine in (*followers, leader):
             machine("podling upgrade")
             register.is_written_from(*three)
-    assert f"every machine runs {newer}" in leader("podling upgrade --plan")
+    plan = leader("podling upgrade --plan")
+    assert f"every machine runs {newer}" in plan
+    assert f"the cluster version is {commands.VERSION}, and stays" in plan
     assert three[0](container) == before

@@ -4,6 +4,7 @@ import http.client
 import ssl
 from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -11,6 +12,7 @@ import pytest
 
 from podling import __version__
 from podling.aiokit.clock import system_wall_clock
+from podling.controlplane.store.machine import commands
 from podling.launcher import certificates, credentials, tls
 from podling.launcher.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
 from podling.launcher.api_probe import ApiProbe, ProbeError
@@ -130,6 +132,14 @@ def test_a_machine_joins_once(two: Lan, token: str) -> None:
     join = f"podling join 192.168.77.1 --token {token}"
     assert "start it with: podling up" in two[2].refuses(join)
     assert "is in use" in two[2].refuses(f"{join} --dir again")
+
+
+def test_status_names_the_cluster_version_and_a_port_that_was_closed_later(two: Lan) -> None:
+    rule, status = "INPUT -p tcp --dport 10250 -j REJECT", partial(two[2], "podling status")
+    two[2].root(f"iptables -A {rule}")
+    expected = "vm1 cannot reach TCP port 10250 of vm2", f"cluster version is {commands.VERSION}"
+    eventually(lambda: all(map(status().count, expected)), 60, status)
+    two[2].root(f"iptables -D {rule}")
 
 
 def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:

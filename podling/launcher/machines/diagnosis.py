@@ -1,6 +1,6 @@
 """How the machines of a cluster are, and what is wrong with them, for `podling status`."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
@@ -16,9 +16,14 @@ from podling.launcher.machines import roster
 from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Report
 from podling.launcher.machines.roster import Machine
 
-ASK_SECONDS = 5.0
+ASK_SECONDS = 7.0
 """An agent tries its own links before it answers."""
 EXPIRY_WARNING = 14 * 24 * 3600.0
+STORE_PROBLEMS = {
+    "learner": "its store is a learner, and votes once it has caught up with the leader",
+    "no leader": "its store has no leader",
+    "down": "its store does not answer",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,17 +73,49 @@ def problems(states: list[MachineState], now: float) -> Iterator[str]:
             continue
         if report.stopped:
             yield f"{', '.join(report.stopped)} stopped on {name}: run `podling up` there"
-        elif served and state.machine.has_node and state.ready != "True":
-            node = state.machine.node_name
-            yield f"{node} is not Ready; see: podling kubectl describe node {node}"
+        elif served:
+            yield from _out_of_service(state, report)
         yield from _neglected(name, report, now)
-        for other, link in report.links.items():
-            if link.error and other in reports:
-                yield f"{name} cannot reach {other} ({link.error}): check routes and firewalls"
-            elif link.clock_offset > CLOCK_SKEW_MAX:
-                yield f"the clock of {other} is {link.clock_offset:.0f} s ahead of {name}: set both"
+        yield from _broken_links(name, report, reports)
     if len({report.version for report in reports.values()}) > 1:
         yield "the machines run different versions; see: podling upgrade --plan"
+
+
+def cluster_version(states: list[MachineState]) -> int:
+    """It never goes back, so the highest is the present one; 0 if no store has said. Pure."""
+    return max((each.report.cluster_version for each in states if each.report), default=0)
+
+
+def _out_of_service(state: MachineState, report: Report) -> Iterator[str]:
+    """Of a machine whose processes all run, in a cluster that has a quorum."""
+    name, node = state.machine.name, state.machine.node_name
+    if state.machine.has_replica and (name not in report.serving or report.store in STORE_PROBLEMS):
+        why = STORE_PROBLEMS.get(report.store, "its API server does not answer with a quorum")
+        yield f"the replica on {name} does not serve: {why}; see logs/replica-{name}*.log there"
+    elif not report.serving:
+        yield f"{name} reaches no API server with a quorum; see logs/machine.log there"
+    elif report.unbound_ports:
+        yield f"nothing listens on TCP port {_listed(report.unbound_ports)} of {name}; see its logs"
+    if state.machine.has_node and state.ready != "True":
+        yield f"{node} is not Ready; see: podling kubectl describe node {node}"
+
+
+def _broken_links(name: str, report: Report, reports: Mapping[str, Report]) -> Iterator[str]:
+    for other, link in report.links.items():
+        if other in reports:
+            closed = [
+                port for port in link.closed_ports if port not in reports[other].unbound_ports
+            ]
+            if link.error:
+                yield f"{name} cannot reach {other} ({link.error}): check routes and firewalls"
+            elif closed:
+                yield f"{name} cannot reach TCP port {_listed(closed)} of {other}: check firewalls"
+        if link.clock_offset > CLOCK_SKEW_MAX:
+            yield f"the clock of {other} is {link.clock_offset:.0f} s ahead of {name}: set both"
+
+
+def _listed(ports: Iterable[int]) -> str:
+    return ", ".join(map(str, ports))
 
 
 def _neglected(name: str, report: Report, now: float) -> Iterator[str]:

@@ -66,6 +66,8 @@ class Link:
     clock_offset: float = 0.0
     """Seconds that the other's clock is ahead."""
     error: str = ""
+    closed_ports: tuple[int, ...] = ()
+    """The TCP ports that this machine needs there, and cannot connect to."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +87,10 @@ class Report:
     certificates_expire: float = 0.0
     """Seconds since the epoch."""
     backup_overdue: bool = False
+    unbound_ports: tuple[int, ...] = ()
+    """Its TCP ports for other machines on which nothing listens, as while it starts."""
+    cluster_version: int = 0
+    """As its store has it (`docs/decisions/0007`); 0 if it has none, or that does not answer."""
 
 
 def version_skew(ours: str, theirs: str) -> int:

@@ -37,7 +37,7 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
     async with contextlib.AsyncExitStack() as stack:
         session = await stack.enter_async_context(agent_client.session(layout, AGENT))
         monitor = ReplicaMonitor(layout, membership.entry(cluster).uid, session, stop.fail)
-        store = registrar = None
+        store = client = registrar = None
         for replica in cluster.stores:
             target = f"unix:{layout.socket(replica.etcd_socket)}"
             channel = grpc.aio.insecure_channel(target, CHANNEL_OPTIONS)
@@ -50,7 +50,7 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
                 transport, user_agent="podling-machine", request_timeout=REQUEST_SECONDS
             )
             registrar = Registrar(layout, cluster, client, monitor, store, clock, stop.fail)
-        reporter = Reporter(layout, cluster, session, monitor, store, clock)
+        reporter = Reporter(layout, cluster, session, monitor, store, client, clock)
         watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
         parts: list[Component] = [
             monitor,

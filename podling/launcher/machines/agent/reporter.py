@@ -1,6 +1,7 @@
 """How this machine is, and its links to the others; measured when it is asked for."""
 
 import asyncio
+import json
 from collections.abc import Set
 from dataclasses import dataclass
 
@@ -8,7 +9,10 @@ import aiohttp
 
 from podling import __version__
 from podling.aiokit.clock import WallClock
-from podling.launcher import certificates
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError
+from podling.launcher import addresses, certificates
 from podling.launcher.backups import schedule
 from podling.launcher.cluster_file import AGENT, Cluster
 from podling.launcher.credentials import MACHINE_UID
@@ -20,6 +24,7 @@ from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
 from podling.launcher.machines.agent.store_members import StoreMembers
 from podling.launcher.machines.messages import Hello, Link, Report
 from podling.launcher.machines.roster import Machine
+from podling.launcher.status import STATE_PATH
 from podling.node.network.firewall import VXLAN_PORT
 from podling.node.runtime.shim import protocol
 
@@ -34,6 +39,8 @@ class Reporter:
     session: aiohttp.ClientSession
     monitor: ReplicaMonitor
     store: StoreMembers | None
+    client: Client | None
+    """Of this machine's own API server."""
     clock: WallClock
 
     def hello(self, groups: Set[str]) -> Hello:
@@ -52,24 +59,47 @@ class Reporter:
     async def report(self, *, with_links: bool) -> Report:
         uid = membership.entry(self.cluster).uid
         others = [each for each in self.monitor.roster.machines if with_links and each.uid != uid]
-        links = asyncio.gather(*map(self._link, others))
+        links, role, version = await asyncio.gather(
+            asyncio.gather(*map(self._link, others)), self._store_role(), self._cluster_version()
+        )
         names = self.cluster.process_names
         return Report(
             version=__version__,
             shim_protocol=protocol.VERSION,
-            store="" if self.store is None else await self.store.role(),
+            store=role,
             stopped=tuple(n for n in names if process_lock.holder(self.layout.lock(n)) is None),
             serving=tuple(sorted(each.name for each in self.monitor.serving)),
-            links={each.name: link for each, link in zip(others, await links, strict=True)},
+            links={each.name: link for each, link in zip(others, links, strict=True)},
             certificates_expire=certificates.validity(self.layout.certificate(AGENT))[1],
             backup_overdue=schedule.is_overdue(self.layout, self.clock()),
+            unbound_ports=self._unbound_ports(uid),
+            cluster_version=version,
         )
+
+    def _unbound_ports(self, uid: str) -> tuple[int, ...]:
+        """By binding: a connection would have to pass the firewall."""
+        me = self.monitor.roster.find(uid)
+        if me is None:
+            return ()
+        ports = me.ports(store=self.store is not None)
+        return tuple(port for port in ports if addresses.is_free(me.address, port))
+
+    async def _store_role(self) -> str:
+        return "" if self.store is None else await self.store.role()
+
+    async def _cluster_version(self) -> int:
+        if self.client is None or self.store is None:
+            return 0
+        try:
+            async with asyncio.timeout(LINK_SECONDS):
+                state = json.loads((await self.client.raw("GET", STATE_PATH)).body)
+            return int(state["store"]["cluster_version"])
+        except (ApiError, TransportError, TimeoutError, KeyError):
+            return 0
 
     async def closed_ports(self, other: Machine) -> list[int]:
         """Of those that this machine needs to reach there."""
-        ports = other.ports(store=self.store is not None)
-        reached = await asyncio.gather(*(_is_open(other.address, port) for port in ports))
-        closed = [port for port, is_open in zip(ports, reached, strict=True) if not is_open]
+        closed = await self._closed_tcp_ports(other, DIAL_SECONDS)
         if closed or not (
             self.cluster.has_private_network and self.cluster.nodes and other.has_node
         ):
@@ -77,6 +107,11 @@ class Reporter:
         own = membership.entry(self.cluster).address
         passes = await tunnel_probe.passes(own, other.address)
         return [] if passes else [VXLAN_PORT]
+
+    async def _closed_tcp_ports(self, other: Machine, seconds: float) -> list[int]:
+        ports = other.ports(store=self.store is not None)
+        reached = await asyncio.gather(*(_is_open(other.address, port, seconds) for port in ports))
+        return [port for port, is_open in zip(ports, reached, strict=True) if not is_open]
 
     async def _link(self, other: Machine) -> Link:
         try:
@@ -88,12 +123,13 @@ class Reporter:
         except agent_client.AgentError as error:
             return Link(error=str(error).partition(": ")[2])
         ended = self.clock()
-        return Link(ended - began, hello.time - (began + ended) / 2)
+        closed = tuple(await self._closed_tcp_ports(other, LINK_SECONDS))
+        return Link(ended - began, hello.time - (began + ended) / 2, closed_ports=closed)
 
 
-async def _is_open(address: str, port: int) -> bool:
+async def _is_open(address: str, port: int, seconds: float) -> bool:
     try:
-        async with asyncio.timeout(DIAL_SECONDS):
+        async with asyncio.timeout(seconds):
             _, writer = await asyncio.open_connection(address, port)
     except OSError:
         return False
