@@ -232,8 +232,11 @@ def load(path: Path) -> Cluster:
         raise ClusterFileError(f"cannot read {path}: {error}; {REMEDY}") from error
 
 
-def parse(text: str, path: str) -> Cluster:
-    """The content of the file at `path`; raises ClusterFileError or YAMLError."""
+def parse(text: str, path: str, *, ignore_unknown: bool = False) -> Cluster:
+    """The content of the file at `path`; raises ClusterFileError or YAMLError.
+
+    `ignore_unknown` is for the file of another machine, which may run the next release.
+    """
     content = yaml.load(text, Loader=LOADER)
     try:
         version = content["version"]
@@ -241,6 +244,8 @@ def parse(text: str, path: str) -> Cluster:
             raise ClusterFileError(
                 f"{path} has version {version}, this Podling knows {VERSION}: use a matching one"
             )
+        if ignore_unknown:
+            content = {key: content[key] for key in content.keys() & Cluster.__dataclass_fields__}
         cluster = Cluster(
             **{
                 **content,

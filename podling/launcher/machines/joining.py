@@ -79,7 +79,7 @@ def join(
             stack.enter_context(tunnel_probe.answering(machine.address))
         _check_mtu(probe, server)
         offer = _request(registrar, server, "/v1/preflight", request, deadline)
-    settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}")
+    settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}", ignore_unknown=True)
     cluster = membership.on_machine(settings, machine, joined=True)
     membership.check_shared_volumes(cluster)
     addresses.listen(cluster).close()
@@ -89,7 +89,9 @@ def join(
         if other.name in offer.running:
             _check_path(probe, cluster, other)
         else:
-            say(f"warning: {other.name} is down, so the way to it was not checked")
+            say(
+                f"warning: {other.name} is down or still starting, so the way to it was not checked"
+            )
 
     say(f"joining as {machine.name} at {machine.address}")
     signing_requests = {
@@ -159,7 +161,7 @@ def _check_path(probe: ApiProbe, cluster: Cluster, other: Machine) -> None:
     if closed := [str(port) for port in ports if not _is_open(other.address, port)]:
         raise MachineError(
             f"cannot connect to TCP port {', '.join(closed)} of {other.name} ({other.address}): "
-            "open it in the firewall, or run `podling up` there"
+            "open it in the firewall"
         )
     _check_mtu(probe, other.address)
 

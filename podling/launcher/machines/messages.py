@@ -54,7 +54,7 @@ class Offer:
     files: dict[str, str] = field(default_factory=dict, repr=False)
     """For the folder `pki`, by name."""
     running: tuple[str, ...] = ()
-    """The machines that have reached the new one: it must reach them, too."""
+    """The machines that are fully up and have reached the new one: it must reach them, too."""
 
 
 @dataclass(frozen=True, slots=True)

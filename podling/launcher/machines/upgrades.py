@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from podling.launcher.machines.diagnosis import MachineState
 from podling.launcher.machines.messages import version_skew
+from podling.launcher.machines.roster import Machine, MachineError
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +31,19 @@ class Step:
     """What users will notice."""
     obstacles: tuple[str, ...]
     """Why it should not be done now."""
+
+
+def check_joining(machine: Machine, version: str, member: str, *, of_replica: bool) -> None:
+    """Raise MachineError unless `machine` may join with `version` where another runs `member`.
+
+    As during an upgrade, a replica may be one minor version ahead of replicas, a node one behind.
+    """
+    allowed = (0, 1 if machine.has_replica else -1) if of_replica else (-1, 0, 1)
+    if version_skew(member, version) not in allowed:
+        raise MachineError(
+            f"the cluster has a machine with Podling {member}, and this one has {version}: "
+            "install that version here, or upgrade the cluster first"
+        )
 
 
 def plan(states: list[MachineState], release: Release) -> list[Step]:

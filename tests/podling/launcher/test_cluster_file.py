@@ -94,3 +94,13 @@ def test_where_there_is_no_cluster_the_way_to_make_one_is_told(tmp_path: Path) -
 def test_an_unknown_name_is_answered_with_the_known_ones() -> None:
     with pytest.raises(ClusterFileError, match="'replica-9'; it has: replica-1"):
         CLUSTER.replica("replica-9")
+
+
+def test_settings_of_the_next_release_are_ignored_only_on_request(tmp_path: Path) -> None:
+    cluster, listener = addresses.design(1, 1, "local", random.Random(1), lambda: 7)
+    listener.close()
+    cluster_file.save(cluster, tmp_path / "file")
+    text = (tmp_path / "file").read_text() + "invented_later: true\n"
+    assert cluster_file.parse(text, "theirs", ignore_unknown=True) == cluster
+    with pytest.raises(ClusterFileError, match="invented_later"):
+        cluster_file.parse(text, "ours")

@@ -24,11 +24,11 @@ from podling.kube.objects.meta import Object
 from podling.launcher import certificates, credentials
 from podling.launcher.cluster_file import AGENT, HOLLOW_LABEL, Cluster
 from podling.launcher.layout import ADMIN, Layout
-from podling.launcher.machines import membership, tokens
+from podling.launcher.machines import membership, tokens, upgrades
 from podling.launcher.machines.agent import address_checks, agent_client
 from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
 from podling.launcher.machines.agent.store_members import StoreMembers
-from podling.launcher.machines.messages import JoinRequest, Offer, version_skew
+from podling.launcher.machines.messages import JoinRequest, Offer, Report
 from podling.launcher.machines.roster import (
     CONFIG_MAP,
     KEY,
@@ -43,7 +43,7 @@ from podling.node.network.firewall import VXLAN_PORT
 log = logging.getLogger(__name__)
 
 INTERVAL = 0.5
-DIAL_SECONDS = 12.0
+REPORT_SECONDS, DIAL_SECONDS = 5.0, 12.0
 RBAC = "rbac.authorization.k8s.io"
 ROLE: Object = {
     "metadata": {"name": credentials.MACHINES},
@@ -99,14 +99,21 @@ class Registrar:
         machine = request.machine
         current = await self._check(request, caller)
         others = current.without(machine).machines
-        answered = await asyncio.gather(*(self._dial_from(each, machine) for each in others))
+        answered = await asyncio.gather(*(self._check_with(each, request) for each in others))
         running = tuple(each.name for each in itertools.compress(others, answered))
         return Offer(self._layout.cluster_file.read_text(), current, running=running)
 
-    async def _dial_from(self, other: Machine, machine: Machine) -> bool:
-        """False if `other` is down."""
+    async def _check_with(self, other: Machine, request: JoinRequest) -> bool:
+        """False if `other` is down, or has not opened its ports yet: it may be joining, too."""
+        machine = request.machine
         try:
             async with agent_client.session(self._layout, ADMIN) as session:
+                report = await agent_client.call(
+                    session, other, "GET /v1/report", answer=Report, timeout=REPORT_SECONDS
+                )
+                upgrades.check_joining(
+                    machine, request.version, report.version, of_replica=other.has_replica
+                )
                 closed = await agent_client.call(
                     session,
                     other,
@@ -127,7 +134,7 @@ class Registrar:
                 f"{other.name} cannot connect to TCP port {', '.join(map(str, closed))} of this "
                 f"machine ({machine.address}): open it in the firewall"
             )
-        return True
+        return not report.unbound_ports
 
     async def join(self, request: JoinRequest, caller: str) -> Offer:
         machine = replace(request.machine, member_id=0)
@@ -185,8 +192,7 @@ class Registrar:
         machine = request.machine
         await self._used_token(request)
         membership.validate(machine)
-        if version_skew(__version__, request.version) not in (0, 1):
-            raise MachineError(f"the cluster runs Podling {__version__}: install that version here")
+        upgrades.check_joining(machine, request.version, __version__, of_replica=True)
         # This also keeps a machine from getting a certificate for the address of another.
         if caller != machine.address:
             raise MachineError(
@@ -204,6 +210,8 @@ class Registrar:
             raise MachineError(
                 f"{name} has joined before; first run: podling machine remove {name}"
             )
+        if machine.has_replica and self._store is not None:
+            await self._store.check_no_other_learner(machine)
         return current
 
     async def _used_token(self, request: JoinRequest) -> Object:

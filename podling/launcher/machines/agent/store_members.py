@@ -2,7 +2,8 @@
 
 import contextlib
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from urllib.parse import urlsplit
 
 import grpc.aio
 
@@ -42,6 +43,17 @@ class StoreMembers:
             member = await self._find(machine)
         return member is not None and bool(member.name)
 
+    async def check_no_other_learner(self, machine: Machine) -> None:
+        """Raises TryAgain: the store takes one learner at a time."""
+        with _explained():
+            members = await self._members()
+        for member in members:
+            if member.isLearner and machine.replica.peer_url not in member.peerURLs:
+                raise TryAgain(
+                    f"the replica at {urlsplit(member.peerURLs[0]).hostname}, which joined before, "
+                    "to catch up (if it is lost: podling machine remove)"
+                )
+
     async def remove(self, machine: Machine) -> None:
         with _explained():
             if (member := await self._find(machine)) is not None:
@@ -70,9 +82,12 @@ class StoreMembers:
         return {0: "no leader", status.header.member_id: "leader"}.get(status.leader, "follower")
 
     async def _find(self, machine: Machine) -> rpc_pb2.Member | None:
+        members = await self._members()
+        return next((m for m in members if machine.replica.peer_url in m.peerURLs), None)
+
+    async def _members(self) -> Sequence[rpc_pb2.Member]:
         request = rpc_pb2.MemberListRequest(linearizable=True)
-        listed = await self._cluster.MemberList(request, timeout=TIMEOUT)
-        return next((m for m in listed.members if machine.replica.peer_url in m.peerURLs), None)
+        return tuple((await self._cluster.MemberList(request, timeout=TIMEOUT)).members)
 
 
 @contextlib.contextmanager

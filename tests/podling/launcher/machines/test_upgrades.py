@@ -1,12 +1,14 @@
 """When a machine may restart: for a new version, or for new certificates."""
 
+import contextlib
+
 import pytest
 
 from podling.launcher.machines import upgrades
 from podling.launcher.machines.agent.lifecycle import is_due
 from podling.launcher.machines.diagnosis import MachineState
 from podling.launcher.machines.messages import Report
-from podling.launcher.machines.roster import Machine
+from podling.launcher.machines.roster import Machine, MachineError
 from podling.launcher.machines.upgrades import Release
 
 REPLICAS = A, B, C = tuple(Machine(name, "", name) for name in "abc")
@@ -35,6 +37,20 @@ def test_followers_go_first_then_the_leader_then_nodes() -> None:
 )
 def test_the_plan_says_what_would_break(version: str, serving: str, obstacle: str) -> None:
     assert obstacle in plan(Release(version, 7), serving)["b"].obstacles[0]
+
+
+@pytest.mark.parametrize(
+    ("joining", "member", "minors"), [(NODE, A, "34"), (B, A, "45"), (B, NODE, "345")]
+)
+def test_who_may_join_is_who_an_upgrade_may_leave_there(
+    joining: Machine, member: Machine, minors: str
+) -> None:
+    admitted = ""
+    for minor in "23456":
+        with contextlib.suppress(MachineError):
+            upgrades.check_joining(joining, f"0.{minor}.0", "0.4.2", of_replica=member.has_replica)
+            admitted += minor
+    assert admitted == minors
 
 
 def test_pods_restart_only_for_a_new_protocol_of_the_shim() -> None:
