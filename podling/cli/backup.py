@@ -72,8 +72,8 @@ def _save(layout: Layout, path: Path) -> None:
 
 @click.command()
 @click.pass_obj
-def restore(layout: Layout, path: Path, spec: ClusterSpec, new_keys: bool) -> None:
+def restore(layout: Layout, path: Path, spec: ClusterSpec, given: set[str], new_keys: bool) -> None:
     """A command of its own, so that `up` imports the store only when it has a backup to read."""
     say(f"restoring {path}")
     with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS, say)):
-        archive.restore(layout, path, spec, new_keys=new_keys)
+        archive.restore(layout, path, spec, given, new_keys=new_keys)

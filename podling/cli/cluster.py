@@ -122,9 +122,8 @@ def up(
     given = {name: value for name, value in options.items() if _is_given(context, name)}
     spec = ClusterSpec(**(ON_A_MACHINE | given if options["advertise"] else given))
     if restore is not None:
-        context.invoke(
-            load_command("podling.cli.backup:restore"), path=restore, spec=spec, new_keys=new_keys
-        )
+        command = load_command("podling.cli.backup:restore")
+        context.invoke(command, path=restore, spec=spec, given=set(given), new_keys=new_keys)
     elif new_keys:
         raise click.UsageError("--new-keys needs --restore FILE")
     cluster = local_cluster(layout).up(spec, timeout)

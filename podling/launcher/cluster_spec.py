@@ -68,9 +68,9 @@ def design(
         cluster,
         max_nodes=spec.max_nodes,
         max_pods=spec.max_pods,
-        load_balancer_pool=spec.load_balancer_pool or (former.load_balancer_pool if former else ""),
+        load_balancer_pool=spec.load_balancer_pool,
         etcd_servers=spec.etcd_servers,
-        shared_volumes=spec.shared_volumes or (former.shared_volumes if former else ""),
+        shared_volumes=spec.shared_volumes,
     )
     with contextlib.ExitStack() as undo:
         undo.enter_context(listener)

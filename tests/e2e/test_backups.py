@@ -4,6 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from podling.launcher import cluster_file
+from podling.launcher.layout import Layout
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 
@@ -13,7 +15,7 @@ VERSION = ("-o", "jsonpath={.metadata.resourceVersion}")
 
 def test_a_backup_brings_back_what_was_there_then(podling: Shell, tmp_path: Path) -> None:
     saved, damaged = tmp_path / "saved", tmp_path / "damaged"
-    podling("up", "--replicas=1", "--nodes=0")
+    podling("up", "--replicas=1", "--nodes=0", "--max-pods=300", "--controllers=*,-job")
     podling("kubectl", "create", "configmap", "before")
     podling("backup", str(saved))
     seen = podling("kubectl", "create", "configmap", "after", *VERSION)
@@ -23,8 +25,10 @@ def test_a_backup_brings_back_what_was_there_then(podling: Shell, tmp_path: Path
     damaged.write_bytes(saved.read_bytes()[:-1])
     assert "is damaged" in podling("up", f"--restore={damaged}", fails=True)
 
-    podling("up", f"--restore={saved}", "--replicas=3", "--nodes=0")
+    podling("up", f"--restore={saved}", "--replicas=3")
 
+    found = cluster_file.load(Layout(podling.root).cluster_file)
+    assert (found.nodes, found.max_pods, found.controllers) == ((), 300, "*,-job")
     podling("kubectl", "get", "configmap", "before")
     assert int(podling("kubectl", "create", "configmap", "after", *VERSION)) > int(seen) + 10**6
 

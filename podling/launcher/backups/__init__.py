@@ -1,1 +1,1 @@
-"""Backups of a whole cluster: the `archive` and how it is restored, and their `schedule`."""
+"""Backups of a whole cluster: the `archive`, its `schedule`, and a restore's `inheritance`."""

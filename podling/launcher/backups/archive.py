@@ -17,7 +17,7 @@ import shutil
 import tarfile
 import tempfile
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Set
 from pathlib import Path
 from urllib.parse import quote
 
@@ -32,6 +32,7 @@ from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 from podling.launcher import cluster_file, cluster_spec
+from podling.launcher.backups import inheritance
 from podling.launcher.cluster_file import Cluster, store_of
 from podling.launcher.cluster_network import ClusterNetwork
 from podling.launcher.cluster_spec import ClusterSpec
@@ -107,8 +108,10 @@ async def _has_quorum(address: str) -> bool:
     return True
 
 
-def restore(layout: Layout, path: Path, spec: ClusterSpec, *, new_keys: bool) -> None:
-    """Make a new cluster of the shape of `spec`, with the objects and keys of a backup.
+def restore(
+    layout: Layout, path: Path, spec: ClusterSpec, given: Set[str], *, new_keys: bool
+) -> None:
+    """Make a new cluster with a backup's objects, keys and settings, and what `spec` was `given`.
 
     It has a new cluster id, so that no member of the old one can be taken for one of its own.
     With `new_keys` the keys are left out, and `up` generates others. Raises LauncherError.
@@ -123,10 +126,11 @@ def restore(layout: Layout, path: Path, spec: ClusterSpec, *, new_keys: bool) ->
     with _scratch(layout) as scratch:
         _extract(path, scratch)
         former = cluster_file.load(scratch / SETTINGS)
-        rng = ids.system_rng()
+        spec, rng = inheritance.shape(spec, former, given), ids.system_rng()
         with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
             cluster, listener = cluster_spec.design(spec, rng, network, former)
         listener.close()
+        cluster = inheritance.settings(cluster, former, given)
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
         for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
             if (scratch / name).exists():

@@ -1,0 +1,51 @@
+"""What a restored cluster takes from the one that was saved: all that is not given anew. Pure."""
+
+import dataclasses
+from collections.abc import Set
+from typing import Any
+
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_spec import ClusterSpec
+from podling.launcher.errors import LauncherError
+
+NEVER = frozenset({"machine", "established"})
+"""The fields of `Cluster` that have a default but are no settings."""
+
+
+def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
+    """`spec` with the former sizes and timings, but for the `given` options.
+
+    Sizes are those of one machine, and so are the default timings.
+    """
+    inherited: dict[str, Any] = {}
+    if not spec.advertise and not former.machine:
+        nodes = sum(not node.autoscaled for node in former.nodes)
+        inherited |= {"replicas": len(former.replicas), "nodes": nodes}
+    if former.timings != ("machines" if former.machine else "local"):
+        inherited["timings"] = former.timings
+    return dataclasses.replace(spec, **{key: inherited[key] for key in inherited.keys() - given})
+
+
+def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
+    """`cluster` with the former value of every setting that is at its default and was not `given`.
+
+    Raises LauncherError if the result does not fit the objects of the backup.
+    """
+    own = NEVER | given | ({"max_nodes"} if cluster.machine else set())
+    inherited = {
+        field.name: getattr(former, field.name)
+        for field in dataclasses.fields(Cluster)
+        if field.name not in own and getattr(cluster, field.name) == _default(field)
+    }
+    cluster = dataclasses.replace(cluster, **inherited)
+    if cluster.node_cidr_mask_size != former.node_cidr_mask_size:
+        raise LauncherError(
+            f"--max-pods {cluster.max_pods} takes pod ranges of /{cluster.node_cidr_mask_size}, "
+            f"but the Nodes of the backup have /{former.node_cidr_mask_size}: leave it out"
+        )
+    return cluster
+
+
+def _default(field: "dataclasses.Field[object]") -> object:
+    factory = field.default_factory
+    return field.default if factory is dataclasses.MISSING else factory()
