@@ -13,6 +13,8 @@ from podling.launcher.backups import archive, schedule
 from podling.launcher.backups.schedule import Schedule
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
+from podling.launcher.machines.administration import Administration
 from podling.launcher.private_files import LOCK_SECONDS, locked
 from podling.launcher.waiting import Deadline
 
@@ -54,19 +56,21 @@ def backup(
             _follow(layout, Schedule(every, keep, str(path.absolute()), prefix))
         else:
             layout.backup_schedule.unlink(missing_ok=True)
-            click.echo("no more backups are scheduled")
+            if cluster.machine and roster.load(layout).has_lost_backups:
+                Administration(layout, system_wall_clock, say).forget_lost_backups()
+            click.echo("no more backups are scheduled on this machine")
 
 
 def _follow(layout: Layout, planned: Schedule) -> None:
     """Old backups go only when the new one is on disk."""
     now = system_wall_clock()
-    _save(layout, planned.next_file(now))
+    _save(layout, planned.next_file(now), planned)
     planned.prune()
     schedule.save(layout, replace(planned, last=now))
 
 
-def _save(layout: Layout, path: Path) -> None:
-    archive.save(layout, path, say)
+def _save(layout: Layout, path: Path, planned: Schedule | None = None) -> None:
+    archive.save(layout, path, say, planned)
     click.echo(f"saved {path}")
 
 
@@ -76,4 +80,6 @@ def restore(layout: Layout, path: Path, spec: ClusterSpec, given: set[str], new_
     """A command of its own, so that `up` imports the store only when it has a backup to read."""
     say(f"restoring {path}")
     with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS, say)):
-        archive.restore(layout, path, spec, given, new_keys=new_keys)
+        former = archive.restore(layout, path, spec, given, new_keys=new_keys)
+    if former is not None:
+        say(f"warning: no backups are scheduled any more; to go on as before: {former.command()}")

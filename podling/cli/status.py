@@ -12,7 +12,7 @@ from podling.launcher import cluster_file
 from podling.launcher.backups import schedule
 from podling.launcher.cluster_file import HOLLOW_NODES
 from podling.launcher.layout import Layout
-from podling.launcher.machines import diagnosis
+from podling.launcher.machines import diagnosis, roster
 from podling.launcher.machines.diagnosis import MachineState
 from podling.launcher.status import ClusterStatus, observe
 
@@ -27,7 +27,8 @@ def status(layout: Layout, output: str) -> None:
     content, text = seen.to_json(), _text(seen)
     if cluster.machine is not None:
         machines = diagnosis.observe(layout, cluster)
-        problems = list(diagnosis.problems(machines, system_wall_clock()))
+        backup_makers = roster.load(layout).backup_makers
+        problems = list(diagnosis.problems(machines, system_wall_clock(), backup_makers))
         content |= {"machines": list(map(dataclasses.asdict, machines)), "problems": problems}
         replicas = sum(each.machine.has_replica for each in machines)
         spare = replicas - 1 if cluster.etcd_servers else (replicas - 1) // 2

@@ -75,12 +75,18 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     (old,) = lan.cluster()
     address = "-o jsonpath={.spec.clusterIP}"
     before = old(f"podling kubectl create service clusterip kept --tcp 8080 {address}")
+    old("podling backup all --every 6h --keep 28")
+    eventually(lambda: bool(roster.load(old.layout).backup_makers), 60, lambda: "the roster")
     old("podling backup saved")
     old.power_off()
     shutil.copy(old.home / "saved", lan[2].home)
 
-    lan[3](join_line(lan[2](f"podling up --advertise {lan[2].address} --restore saved")))
+    restored = lan[2](f"podling up --advertise {lan[2].address} --restore saved")
+    lan[3](join_line(restored))
 
+    assert "podling backup /mnt/all --every 6h --keep 28" in restored
+    assert "the machine that made scheduled backups is gone" in lan[3]("podling status")
+    lan[2]("podling backup --every 0")
     lan[3].wait_until_well()
     assert "vm1" not in lan[3]("podling kubectl get nodes")
     (lan[4].home / "config").write_text(lan[3]("podling kubeconfig"))

@@ -3,6 +3,7 @@
     snapshot       the store at one revision, as `etcdctl snapshot save` writes it
     cluster.yaml   settings and address ranges, which the stored objects refer to
     images.yaml    names that are mapped to commands, if there are any
+    backups.json   the machine's schedule of backups, if it has one
     pki/           the certificate authority, and the key of service accounts' tokens
 
 What is in volumes is not part of it, nor are pulled images.
@@ -32,7 +33,8 @@ from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 from podling.launcher import cluster_file, cluster_spec
-from podling.launcher.backups import inheritance
+from podling.launcher.backups import inheritance, schedule
+from podling.launcher.backups.schedule import Schedule
 from podling.launcher.cluster_file import Cluster, store_of
 from podling.launcher.cluster_network import ClusterNetwork
 from podling.launcher.cluster_spec import ClusterSpec
@@ -48,6 +50,8 @@ SNAPSHOT = "snapshot"
 SETTINGS = "cluster.yaml"
 KEYS = ("pki/ca.crt", "pki/ca.key", "pki/sa.key")
 OPTIONAL = ("images.yaml",)
+SCHEDULE = "backups.json"
+MEMBERS = (SNAPSHOT, SETTINGS, SCHEDULE, *KEYS, *OPTIONAL)
 SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
 """So that no client has seen a later resourceVersion (etcd, "Disaster recovery")."""
@@ -57,8 +61,13 @@ class BackupError(LauncherError):
     """The text says what to do."""
 
 
-def save(layout: Layout, path: Path, say: Callable[[str], None]) -> None:
-    """Write a backup, whole or not at all. Raises LauncherError."""
+def save(
+    layout: Layout, path: Path, say: Callable[[str], None], planned: Schedule | None = None
+) -> None:
+    """Write a backup, whole or not at all; `planned`: the schedule that it is one of.
+
+    Raises LauncherError.
+    """
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
     if cluster.etcd_servers:
@@ -75,6 +84,11 @@ def save(layout: Layout, path: Path, say: Callable[[str], None]) -> None:
             for name in (SETTINGS, *KEYS, *OPTIONAL):
                 if name not in OPTIONAL or (layout.root / name).exists():
                     archive.add((layout.root / name).resolve(), name)
+            if planned is not None:  # The first one is made before its schedule is saved.
+                schedule.save(Layout(scratch), planned)
+                archive.add(scratch / SCHEDULE, SCHEDULE)
+            elif layout.backup_schedule.exists():
+                archive.add(layout.backup_schedule, SCHEDULE)
 
 
 def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
@@ -110,11 +124,12 @@ async def _has_quorum(address: str) -> bool:
 
 def restore(
     layout: Layout, path: Path, spec: ClusterSpec, given: Set[str], *, new_keys: bool
-) -> None:
+) -> Schedule | None:
     """Make a new cluster with a backup's objects, keys and settings, and what `spec` was `given`.
 
     It has a new cluster id, so that no member of the old one can be taken for one of its own.
-    With `new_keys` the keys are left out, and `up` generates others. Raises LauncherError.
+    With `new_keys` the keys are left out, and `up` generates others. Returns the former
+    schedule, which does not go on by itself: its folder was another machine's. Raises LauncherError.
     """
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
@@ -135,7 +150,11 @@ def restore(
         for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
             if (scratch / name).exists():
                 write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
+        planned = None
+        with contextlib.suppress(TypeError, ValueError):
+            planned = schedule.load(Layout(scratch))
     cluster_spec.create(layout, cluster, spec)
+    return planned
 
 
 def _extract(path: Path, folder: Path) -> None:
@@ -144,7 +163,7 @@ def _extract(path: Path, folder: Path) -> None:
     try:
         with gzip.open(path) as stream, tarfile.open(None, "r|", stream) as archive:
             for member in archive:
-                wanted = member.isfile() and member.name in (SNAPSHOT, SETTINGS, *KEYS, *OPTIONAL)
+                wanted = member.isfile() and member.name in MEMBERS
                 if wanted and (content := archive.extractfile(member)):
                     with (folder / member.name).open("wb") as file:
                         shutil.copyfileobj(content, file)

@@ -8,6 +8,7 @@ import asyncio
 import dataclasses
 import json
 import logging
+import shlex
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -36,6 +37,14 @@ class Schedule:
     last: float = 0.0
     """When the last one was made, in seconds since the epoch."""
 
+    def encode(self) -> str:
+        return json.dumps(dataclasses.asdict(self))
+
+    def command(self) -> str:
+        """The command line that begins such a schedule."""
+        every = f"{self.every / 3600:g}h" if self.every % 3600 == 0 else f"{self.every:.10g}s"
+        return f"podling backup {shlex.quote(self.folder)} --every {every} --keep {self.keep}"
+
     def made(self) -> list[Path]:
         """Oldest first."""
         return sorted(Path(self.folder).glob(f"{self.prefix}-{'[0-9]' * 8}T*Z{SUFFIX}"))
@@ -53,7 +62,7 @@ def file_name(prefix: str, now: float) -> str:
 
 
 def save(layout: Layout, schedule: Schedule) -> None:
-    write_private(layout.backup_schedule, json.dumps(dataclasses.asdict(schedule)), durable=True)
+    write_private(layout.backup_schedule, schedule.encode(), durable=True)
 
 
 def load(layout: Layout) -> Schedule | None:

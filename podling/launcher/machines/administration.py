@@ -68,6 +68,13 @@ class Administration:
                 why = f"try again after waiting for {error.message}" if busy else error.message
         raise MachineError(why)
 
+    def forget_lost_backups(self) -> None:
+        """Note that the schedules of removed machines are not missed, and this one has none."""
+        stored = json.loads(self._api("GET", roster.PATH))
+        edited = Roster.of(stored).with_backups(self._me.uid, scheduled=False)
+        body = json.dumps(stored | {"data": {roster.KEY: edited.encode()}})
+        self._api("PUT", roster.PATH, body.encode())
+
     def _api(self, method: str, path: str, body: bytes = b"") -> bytes:
         address, port = self._cluster.api_address, self._cluster.api_port
         try:

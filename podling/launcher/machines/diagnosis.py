@@ -1,6 +1,6 @@
 """How the machines of a cluster are, and what is wrong with them, for `podling status`."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
@@ -55,8 +55,10 @@ def _report(probe: ApiProbe, machine: Machine) -> Report | None:
         return None
 
 
-def problems(states: list[MachineState], now: float) -> Iterator[str]:
-    """What is wrong, each with what to do about it. Pure."""
+def problems(
+    states: list[MachineState], now: float, backup_makers: Collection[str] = ()
+) -> Iterator[str]:
+    """What is wrong, each with what to do about it; `backup_makers` is the roster's. Pure."""
     reports = {each.machine.name: each.report for each in states if each.report}
     served = any(report.serving for report in reports.values())
     if not served:
@@ -77,6 +79,11 @@ def problems(states: list[MachineState], now: float) -> Iterator[str]:
             yield from _out_of_service(state, report)
         yield from _neglected(name, report, now)
         yield from _broken_links(name, report, reports)
+    if backup_makers and not any(s.report and s.machine.uid in backup_makers for s in states):
+        yield (
+            "the machine that made scheduled backups is gone: on one with a replica, run "
+            "`podling backup FOLDER --every DURATION` (0: do without)"
+        )
     if len({report.version for report in reports.values()}) > 1:
         yield "the machines run different versions; see: podling upgrade --plan"
 

@@ -80,6 +80,8 @@ class Roster:
     machines: tuple[Machine, ...]
     revoked: tuple[str, ...] = ()
     """The uids of removed machines, whose certificates are refused."""
+    backup_makers: tuple[str, ...] = ()
+    """The uids of machines with a schedule of backups, also of removed ones until another has."""
 
     @classmethod
     def decode(cls, text: str) -> Self:
@@ -88,7 +90,8 @@ class Roster:
             content = json.loads(text)
             fields = [field.name for field in dataclasses.fields(Machine)]
             machines = (Machine(*(each[name] for name in fields)) for each in content["machines"])
-            return cls(content["cluster_id"], tuple(machines), tuple(content.get("revoked", ())))
+            uids = (tuple(content.get(key, ())) for key in ("revoked", "backup_makers"))
+            return cls(content["cluster_id"], tuple(machines), *uids)
         except (KeyError, TypeError) as error:
             raise ValueError(f"not a list of machines: {error!r}") from None
 
@@ -103,6 +106,11 @@ class Roster:
     @property
     def replicas(self) -> tuple[Machine, ...]:
         return tuple(each for each in self.machines if each.has_replica)
+
+    @property
+    def has_lost_backups(self) -> bool:
+        """Whether a machine that made scheduled backups was removed."""
+        return not all(map(self.find, self.backup_makers))
 
     def find(self, uid: str) -> Machine | None:
         return next((each for each in self.machines if each.uid == uid), None)
@@ -122,7 +130,13 @@ class Roster:
     def revoking(self, *uids: str) -> "Roster":
         """Without these machines, for good."""
         others = tuple(each for each in self.machines if each.uid not in uids)
-        return Roster(self.cluster_id, others, tuple(sorted({*self.revoked, *uids})))
+        revoked = tuple(sorted({*self.revoked, *uids}))
+        return dataclasses.replace(self, machines=others, revoked=revoked)
+
+    def with_backups(self, uid: str, *, scheduled: bool) -> "Roster":
+        """After that machine's schedule began or was ended; removed ones are no longer missed."""
+        others = tuple(each for each in self.backup_makers if each != uid and self.find(each))
+        return dataclasses.replace(self, backup_makers=(*others, uid) if scheduled else others)
 
     def with_machine(self, machine: Machine) -> "Roster":
         """Raises MachineError if another one has its name or address, or if it was removed."""

@@ -238,14 +238,20 @@ class Registrar:
         self._monitor.update(roster, meta.resource_version(written))
 
     async def _reconcile(self) -> None:
-        """There is something to do only while a replica does not serve."""
+        """There is something to do only while a replica does not serve, or after `backup --every`."""
         while True:
-            if not self._monitor.serving:
-                with contextlib.suppress(ApiError, TransportError):
-                    await self._publish()
+            with contextlib.suppress(ApiError, TransportError):
+                await (self._note_backups() if self._monitor.serving else self._publish())
             if self._store and set(self._monitor.roster.replicas) - self._monitor.serving:
                 await self._store.promote_learners()
             await asyncio.sleep(INTERVAL)
+
+    async def _note_backups(self) -> None:
+        """The schedule is a file of this machine; the roster remembers it when that is lost."""
+        uid, scheduled = membership.entry(self._cluster).uid, self._layout.backup_schedule.exists()
+        if scheduled != (uid in self._monitor.roster.backup_makers):
+            with contextlib.suppress(ValueError):  # A damaged roster is published again.
+                await self._edit(lambda roster: roster.with_backups(uid, scheduled=scheduled))
 
     async def _publish(self) -> None:
         """Write our copy of the roster if the cluster is new or restored, or has lost its own."""
@@ -264,7 +270,9 @@ class Registrar:
             if theirs.cluster_id == ours.cluster_id:
                 return
             uids = (each.uid for each in theirs.machines if ours.find(each.uid) is None)
-            ours = ours.revoking(*theirs.revoked, *uids)
+            ours = replace(
+                ours.revoking(*theirs.revoked, *uids), backup_makers=theirs.backup_makers
+            )
             for former in theirs.machines:
                 if former.name not in {each.name for each in ours.machines}:
                     await self._delete_objects(former)

@@ -65,6 +65,16 @@ def test_a_node_that_is_not_ready_is_named() -> None:
     assert found.startswith("node-n is not Ready")
 
 
+@pytest.mark.parametrize(
+    ("makers", "missed"), [(["a"], False), (["b"], True), (["removed"], True), (["b", "a"], False)]
+)
+def test_scheduled_backups_are_missed_with_their_last_machine(
+    makers: list[str], missed: bool
+) -> None:
+    found = diagnosis.problems(states(b=None), 0.0, makers)
+    assert any("scheduled backups is gone" in each for each in found) == missed
+
+
 def test_the_cluster_version_is_the_highest_that_a_store_has_applied() -> None:
     seen = states(a={"cluster_version": 2}, b={"cluster_version": 3}, c=None)
     assert diagnosis.cluster_version(seen) == 3

@@ -1,0 +1,33 @@
+"""When scheduled backups are overdue."""
+
+from pathlib import Path
+
+import pytest
+
+from podling.launcher.backups import schedule
+from podling.launcher.backups.schedule import Schedule
+from podling.launcher.layout import Layout
+
+HOURLY = Schedule(every=3600, keep=3, folder="/my backups", prefix="vm1", last=1000)
+
+
+@pytest.mark.parametrize(
+    ("content", "now", "overdue"),
+    [
+        (None, 1e9, False),
+        (HOURLY.encode(), 4700, False),
+        (HOURLY.encode(), 5000, True),
+        ("{", 0, True),
+    ],
+)
+def test_a_backup_is_overdue_after_some_retries(
+    tmp_path: Path, content: str | None, now: float, overdue: bool
+) -> None:
+    layout = Layout(tmp_path)
+    if content is not None:
+        layout.backup_schedule.write_text(content)
+    assert schedule.is_overdue(layout, now) == overdue
+
+
+def test_a_schedule_knows_its_command() -> None:
+    assert HOURLY.command() == "podling backup '/my backups' --every 1h --keep 3"
