@@ -46,10 +46,13 @@ class LocalRoutes:
         self._held.close()
 
     def _add_link(self) -> int:
-        namespace = self._held.enter_context(contextlib.closing(Namespace.create()))
-        link = Link(f"podlb{os.fstat(namespace.descriptor).st_ino:x}", b"", ETHERNET_MTU)
-        self._host.add_veth(link, link, namespace)
-        return self._host.set_up(link.name)
+        with contextlib.ExitStack() as undo:
+            namespace = undo.enter_context(contextlib.closing(Namespace.create()))
+            link = Link(f"podlb{os.fstat(namespace.descriptor).st_ino:x}", b"", ETHERNET_MTU)
+            self._host.add_veth(link, link, namespace)
+            index = self._host.set_up(link.name)
+            self._held.push(undo.pop_all())
+        return index
 
     def _route(self, address: str) -> Route:
         # A metric of its own: another node of this machine may not have withdrawn its route yet.

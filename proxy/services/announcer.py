@@ -6,6 +6,7 @@ takes over. This is MetalLB's layer 2 mode.
 """
 
 import asyncio
+import contextlib
 import hashlib
 from collections.abc import Collection, Iterable
 from ipaddress import IPv4Network, ip_address
@@ -22,6 +23,8 @@ from podling.proxy.services.routing_table import Service, Slices
 
 EXCLUDING_LABELS = ("node.kubernetes.io/exclude-from-external-load-balancers", "podling.io/hollow")
 SETTLE_SECONDS = 0.05
+RETRY_SECONDS = 2.0
+"""After this time an address that could not be taken is tried again."""
 
 
 class VirtualAddresses(Protocol):
@@ -80,6 +83,8 @@ class Announcer:
         self._machine = machine
         self._events = events
         self._held: dict[str, str] = {}
+        self._failed: set[str] = set()
+        """Of those that are held; `add` may have done a part, so they are removed as well."""
         self._tasks = TaskSet(self.name, on_death)
 
     async def start(self) -> None:
@@ -97,7 +102,9 @@ class Announcer:
         while True:
             changed.clear()
             self._reconcile()
-            await changed.wait()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_SECONDS if self._failed else None):
+                    await changed.wait()
             await asyncio.sleep(SETTLE_SECONDS)
 
     def _reconcile(self) -> None:
@@ -110,12 +117,15 @@ class Announcer:
         wanted = {ip: key for ip, key in found.items() if ip_address(ip) in self._pool}
         for address in self._held.keys() - wanted.keys():
             self._machine.remove(address)
-        for address in wanted.keys() - self._held.keys():
+        failed = set()
+        for address in wanted.keys() - (self._held.keys() - self._failed):
             try:
                 self._machine.add(address)
             except OSError as error:
-                self._report(wanted[address], address, error)
-        self._held = wanted
+                failed.add(address)
+                if address not in self._failed:
+                    self._report(wanted[address], address, error)
+        self._held, self._failed = wanted, failed
 
     def _report(self, key: str, address: str, error: OSError) -> None:
         if (service := self._services.get(key)) is not None:

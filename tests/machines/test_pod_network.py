@@ -3,6 +3,7 @@
 import json
 import shlex
 import socket
+from functools import partial
 
 import pytest
 
@@ -124,6 +125,21 @@ def test_the_outside_reaches_services_also_when_a_machine_is_lost(lan: Lan) -> N
     ]
     two.power_off()
     wait_for_answer(outside, shared, 80, "a ")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_without_root_node_ports_work_and_events_say_what_does_not(lan: Lan) -> None:
+    one, two = lan.cluster("node", options="--load-balancer-pool 192.168.77.240/28")
+    local = service("local", 80, type="NodePort", externalTrafficPolicy="Local")
+    local["spec"]["selector"] = {"name": "a"}
+    deploy(one, pod("a", "node-vm1", 80), service("a", 80, type="LoadBalancer"), local)
+    for name, machine in (("a", one), ("a", two), ("local", one)):
+        port = one(f"podling kubectl get service {name} -o jsonpath='{{.spec.ports[0].nodePort}}'")
+        wait_for_answer(lan[9], machine.address, int(port), "a ")
+    events = partial(one, "podling kubectl get events")
+    reasons = "AnnounceFailed", "SourceAddressNotPreserved"
+    eventually(lambda: all(map(events().count, reasons)), 60, events)
 
 
 @pytest.mark.slow
