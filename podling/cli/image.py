@@ -16,6 +16,7 @@ import click
 
 from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
+from podling.launcher import cluster_file
 from podling.launcher.errors import LauncherError
 from podling.launcher.images import ImageTable
 from podling.launcher.layout import Layout
@@ -50,6 +51,7 @@ def pull(layout: Layout, name: str) -> None:
         layout.create()
         pulled = asyncio.run(_pull(ImageStore(layout.image_store), references.parse(name)))
     click.echo(f"{references.familiar(references.parse(name))}\t{pulled.manifest.digest}")
+    _say_where(layout)
 
 
 @image.command()
@@ -63,6 +65,7 @@ def load(layout: Layout, path: Path, name: str) -> None:
         layout.create()
         for loaded in archives.load(ImageStore(layout.image_store), path, name):
             click.echo(f"{_names(loaded)}\t{loaded.manifest.digest}")
+    _say_where(layout)
 
 
 @image.command()
@@ -113,6 +116,7 @@ def map_image(layout: Layout, name: str, command: tuple[str, ...]) -> None:
     with _reported():
         ImageTable(layout).add(name, command)
     click.echo(f"{name} runs: {shlex.join(command)}")
+    _say_where(layout)
 
 
 @image.command()
@@ -130,6 +134,7 @@ def remove(layout: Layout, name: str) -> None:
         else:
             store.untag(found, str(references.parse(name)))
     click.echo(f"{name} is removed")
+    _say_where(layout)
 
 
 @image.command("list")
@@ -146,6 +151,12 @@ def list_images(layout: Layout) -> None:
         rows += [(name, shlex.join(command), "") for name, command in ImageTable(layout).items()]
     for row in rows:
         click.echo("\t".join(row).rstrip())
+    _say_where(layout)
+
+
+def _say_where(layout: Layout) -> None:
+    if layout.roster.exists() and (machine := cluster_file.load(layout.cluster_file).machine):
+        click.echo(f"on {machine.name} only: each machine has its own images", err=True)
 
 
 async def _pull(store: ImageStore, reference: Reference) -> Image:

@@ -142,6 +142,12 @@ def test_status_names_the_cluster_version_and_a_port_that_was_closed_later(two: 
     two[2].root(f"iptables -D {rule}")
 
 
+def test_commands_for_images_name_their_machine(two: Lan) -> None:
+    assert "on vm2 only" in two[2]("podling image map web:1 -- sleep 1")
+    listed = two[1]("podling image list")
+    assert "on vm1 only" in listed and "web:1" not in listed
+
+
 def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:
     assert not two[2].layout.key("ca").exists()
     assert "Forbidden" in two[2].run("podling kubectl get secrets -A").stdout
