@@ -129,7 +129,7 @@ def restore(
 
     It has a new cluster id, so that no member of the old one can be taken for one of its own.
     With `new_keys` the keys are left out, and `up` generates others. Returns the former
-    schedule, which does not go on by itself: its folder was another machine's. Raises LauncherError.
+    schedule, which does not go on by itself: its folder may be gone. Raises LauncherError.
     """
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(

@@ -97,10 +97,8 @@ def test_an_unknown_name_is_answered_with_the_known_ones() -> None:
 
 
 def test_settings_of_the_next_release_are_ignored_only_on_request(tmp_path: Path) -> None:
-    cluster, listener = addresses.design(1, 1, "local", random.Random(1), lambda: 7)
-    listener.close()
-    cluster_file.save(cluster, tmp_path / "file")
+    cluster_file.save(CLUSTER, tmp_path / "file")
     text = (tmp_path / "file").read_text() + "invented_later: true\n"
-    assert cluster_file.parse(text, "theirs", ignore_unknown=True) == cluster
+    assert cluster_file.parse(text, "theirs", ignore_unknown=True) == CLUSTER
     with pytest.raises(ClusterFileError, match="invented_later"):
         cluster_file.parse(text, "ours")

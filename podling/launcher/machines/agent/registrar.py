@@ -238,7 +238,7 @@ class Registrar:
         self._monitor.update(roster, meta.resource_version(written))
 
     async def _reconcile(self) -> None:
-        """There is something to do only while a replica does not serve, or after `backup --every`."""
+        """There is work only while a replica does not serve, and after `backup --every`."""
         while True:
             with contextlib.suppress(ApiError, TransportError):
                 await (self._note_backups() if self._monitor.serving else self._publish())
