@@ -3,6 +3,7 @@
 import contextlib
 import random
 import socket
+import ssl
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -111,9 +112,22 @@ def _validate(spec: ClusterSpec) -> None:
         )
     if spec.name and not spec.advertise:
         raise LauncherError("--name is for a machine among others: give --advertise, too")
-    if spec.etcd_servers:
-        member_urls.parse("--etcd-servers", spec.etcd_servers)
+    _validate_etcd(spec)
+
+
+def _validate_etcd(spec: ClusterSpec) -> None:
+    if len({url.secure for url in member_urls.parse("etcd-servers", spec.etcd_servers)}) > 1:
+        raise LauncherError("--etcd-servers must all be https, or all http")
     if bool(spec.etcd_certfile) != bool(spec.etcd_keyfile):
         raise LauncherError("--etcd-certfile and --etcd-keyfile must be given together")
     if (spec.etcd_cafile or spec.etcd_certfile) and not spec.etcd_servers.startswith("https:"):
         raise LauncherError("certificates for etcd need --etcd-servers with https:// URLs")
+    context, flags = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "--etcd-cafile"
+    try:
+        if spec.etcd_cafile:
+            context.load_verify_locations(spec.etcd_cafile)
+        if spec.etcd_certfile:
+            flags = "--etcd-certfile and --etcd-keyfile"
+            context.load_cert_chain(spec.etcd_certfile, spec.etcd_keyfile, password="")
+    except ssl.SSLError as error:
+        raise LauncherError(f"cannot use {flags} ({error.reason or 'not PEM'})") from None

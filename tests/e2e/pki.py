@@ -19,9 +19,9 @@ class Pki:
     def authority(self) -> Path:
         return self._folder / "ca.crt"
 
-    def issue(self, name: str) -> tuple[Path, Path]:
+    def issue(self, name: str, address: str = "127.0.0.1") -> tuple[Path, Path]:
         certificate, key = self._folder / f"{name}.crt", self._folder / f"{name}.key"
-        subject = Subject(name, (), ["127.0.0.1"], ["localhost"])
+        subject = Subject(name, (), [address], ["localhost"])
         self._authority.issue(subject, certificate, key)
         return certificate, key
 

@@ -7,6 +7,7 @@ import pytest
 from podling.aiokit.clock import system_wall_clock
 from podling.launcher import certificates, cluster_file, credentials
 from podling.launcher.machines import roster
+from tests.e2e.pki import Pki
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, join_line
 
@@ -116,20 +117,36 @@ def test_new_keys_end_all_credentials_and_keep_the_objects(lan: Lan) -> None:
 
 
 @pytest.mark.skipif(not shutil.which("etcd"), reason="there is no etcd (apt install etcd-server)")
-def test_replicas_share_a_real_etcd(lan: Lan) -> None:
-    url = f"http://{lan[9].address}:2379"
-    lan[9](f"etcd --listen-client-urls {url} --advertise-client-urls {url} >log 2>&1 &")
-    first, second = lan.cluster("replica", options=f"--etcd-servers {url}")
-    assert (
-        "hold another cluster"
-        in lan[3].run(f"podling up --advertise {lan[3].address} --etcd-servers {url}").stdout
-    )
+def test_replicas_share_a_real_etcd_over_mutual_tls(lan: Lan) -> None:
+    url, pki = f"https://{lan[9].address}:2379", Pki(lan.folder, "etcd")
+    pki.issue("server", lan[9].address), pki.issue("client")
+    for number in (1, 3, 9):  # vm2 gets them by joining
+        shutil.copytree(pki.authority.parent, lan[number].home, dirs_exist_ok=True)
+    tls = "--cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth"
+    lan[9](f"etcd --listen-client-urls {url} --advertise-client-urls {url} {tls} >log 2>&1 &")
+    client = "--etcd-certfile client.crt --etcd-keyfile client.key"
+    options = f"--etcd-servers {url} --etcd-cafile ca.crt {client}"
+    first, second = lan.cluster("replica", options=options)
+    for wrong, error in (
+        (options, "hold another cluster"),
+        (f"--etcd-servers {url} {client}", "CERTIFICATE_VERIFY_FAILED"),
+    ):
+        assert error in lan[3].run(f"podling up --nodes 0 --replicas 1 {wrong}").stdout
+        lan[3]("podling down --purge")
+    for wrong, error in (
+        (options.replace("client.key", "server.key"), "--etcd-certfile and --etcd-keyfile"),
+        (options.replace("ca.crt", "client.key"), "--etcd-cafile"),
+        (options.replace(url, f"{url},http://192.0.2.1:2379"), "all be https, or all http"),
+    ):
+        assert error in lan[3].refuses(f"podling up {wrong}")
+        assert not lan[3].layout.cluster_file.exists()
     second.wait_until_well()
     first.power_off()
 
     second("podling kubectl create configmap kept")
 
-    assert "kept" in lan[9](f"etcdctl --endpoints {url} get /registry/configmaps/default/kept")
+    etcdctl = f"etcdctl --endpoints {url} --cacert ca.crt --cert client.crt --key client.key"
+    assert "kept" in lan[9](f"{etcdctl} get /registry/configmaps/default/kept")
 
 
 def test_the_survivor_of_a_lost_quorum_begins_again_with_its_data(lan: Lan) -> None:
