@@ -20,7 +20,8 @@ from podling.aiokit.tasks import TaskSet
 
 DIAL_SECONDS = 2.0
 """How long one endpoint may take to accept before the next is tried."""
-
+KEEPALIVE = ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 6))
+"""An idle connection to a lost machine ends after 45 s, when that machine's pods are replaced."""
 
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 """socket(7), SO_LINGER: on, zero seconds. A cut answer must not look like a whole one."""
@@ -33,6 +34,15 @@ def reset(transport: asyncio.Transport) -> None:
         with contextlib.suppress(OSError):  # It is closed already.
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
     transport.abort()
+
+
+def keep_alive(transport: asyncio.Transport) -> None:
+    """A lost machine sends no reset, and the client's own keepalive probes end at the relay."""
+    with contextlib.suppress(OSError):  # It is closed already.
+        connection = transport.get_extra_info("socket")
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for option, value in KEEPALIVE:
+            connection.setsockopt(socket.IPPROTO_TCP, option, value)
 
 
 async def dial(protocol: asyncio.Protocol, endpoint: Address, source: socket.socket | None) -> None:
@@ -166,6 +176,8 @@ class ClientSide(_Side):
             if upstream.transport is not None:
                 upstream.transport.abort()
             return True
+        if upstream.transport is not None and not endpoint[0].startswith("127."):
+            keep_alive(upstream.transport)
         self._join(upstream)
         return True
 

@@ -8,9 +8,10 @@ import podling
 from podling.controlplane.store.machine import commands
 from podling.launcher.waiting import wait_for
 from tests.e2e.waiting import eventually
-from tests.machines.lan import Lan, Machine, join_line
+from tests.machines.lan import USER, Lan, Machine, join_line
 from tests.machines.register import Register
 from tests.machines.test_joining import wait_until_locked_out
+from tests.machines.workload import Workload
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -46,7 +47,7 @@ def test_the_cluster_survives_the_loss_of_its_leader(three: list[Machine]) -> No
 
 @pytest.mark.slow
 def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine]) -> None:
-    register = Register(three)
+    register, workload = Register(three), Workload(three)
     with register.under_load():
         for how in ("", "--one-way"):
             alone, *rest = leader_first(three)
@@ -56,10 +57,17 @@ def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine]) -> N
             register.is_written_from(*rest)
             assert "no API server has a quorum" in alone("podling status")
             assert f"{alone.name} does not answer" in rest[0]("podling status")
+            workload.answers_among(alone)
+            workload.answers_among(*rest)
+            workload.follows_the_api_on(*rest)
             assert register.written[alone] == written
             alone("podling chaos heal")
             register.is_written_from(*three)
             assert "NFQUEUE" not in alone("iptables -t mangle -S")
+            three[0].wait_until_well()
+            three[0]("podling kubectl delete pods --all")  # Some may have moved by now.
+            workload.runs_on(*three)
+            workload.answers_among(*three)
 
 
 @pytest.mark.slow
@@ -79,7 +87,7 @@ def test_every_machine_writes_over_slow_and_broken_links(three: list[Machine]) -
 
 @pytest.mark.slow
 def test_all_machines_reboot_at_once(three: list[Machine]) -> None:
-    register = Register(three)
+    register, workload = Register(three), Workload(three)
     with register.under_load():
         register.is_written_from(*three)
         with ThreadPoolExecutor() as pool:
@@ -90,6 +98,8 @@ def test_all_machines_reboot_at_once(three: list[Machine]) -> None:
             machine(f"sed -n 's/^ExecStart=//p' {unit} | sh >supervisor.log 2>&1 &")
         register.is_written_from(*three)
         three[0].wait_until_well()
+        workload.answers_among(*three)
+        workload.follows_the_api_on(*three)
         three[0]("podling chaos kill replica-vm1")
         three[0].wait_until_well()
         three[0]("podling upgrade")
@@ -98,12 +108,17 @@ def test_all_machines_reboot_at_once(three: list[Machine]) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("lan", [0, USER], ids=["root", "user"], indirect=True)
 def test_a_lost_machine_is_replaced_and_cannot_come_back(lan: Lan, three: list[Machine]) -> None:
     lost, second, third = three
-    register = Register([second, third])
+    register, workload = Register([second, third]), Workload(three)
     with register.under_load():
+        workload.follows_the_api_on(*three)
         lost.power_off()
         register.is_written_from(second, third)
+        workload.answers_among(second, third)
+        workload.follows_the_api_on(second, third)
+        workload.runs_on(second, third)
         join = join_line(second("podling token create"))
         assert "podling machine remove" in lan[4].refuses(join)
         second("podling machine remove vm1")
