@@ -68,9 +68,8 @@ class Workload:
 
     def __init__(self, machines: list[Machine]) -> None:
         first, self._replicas = machines[0], len(machines)
-        first(
-            "podling kubectl create rolebinding v --clusterrole view --serviceaccount default:default"
-        )
+        viewer = "--clusterrole view --serviceaccount default:default"
+        first(f"podling kubectl create rolebinding viewer {viewer}")
         first.apply(_deployment(self._replicas), service("web", PORT))
         self._address = first("podling kubectl get service web -o jsonpath={.spec.clusterIP}")
         self.runs_on(*machines)
