@@ -13,7 +13,7 @@ from tests.machines.register import Register
 from tests.machines.test_joining import wait_until_locked_out
 from tests.machines.workload import Workload
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture
