@@ -123,9 +123,8 @@ def up(
     given = {name: value for name, value in options.items() if _is_given(context, name)}
     spec = ClusterSpec(**(ON_A_MACHINE | given if options["advertise"] else given))
     if restore is not None:
-        context.invoke(
-            load_command("podling.cli.backup:restore"), path=restore, spec=spec, new_keys=new_keys
-        )
+        command = load_command("podling.cli.backup:restore")
+        context.invoke(command, path=restore, spec=spec, given=set(given), new_keys=new_keys)
     elif new_keys:
         raise click.UsageError("--new-keys needs --restore FILE")
     cluster = local_cluster(layout).up(spec, timeout)
@@ -133,7 +132,7 @@ def up(
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("on up to two more machines, within an hour:")
-        click.echo(f"  {Administration(layout, system_wall_clock).join_command(uses=2)}")
+        click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
         if cluster.has_private_network:
             say(UNENCRYPTED)
 

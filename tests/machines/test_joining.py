@@ -4,6 +4,7 @@ import http.client
 import ssl
 from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -11,6 +12,7 @@ import pytest
 
 from podling import __version__
 from podling.aiokit.clock import system_wall_clock
+from podling.controlplane.store.machine import commands
 from podling.launcher import certificates, credentials, tls
 from podling.launcher.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
 from podling.launcher.api_probe import ApiProbe, ProbeError
@@ -20,7 +22,7 @@ from podling.launcher.machines.roster import MachineError
 from podling.launcher.machines.tokens import Token
 from podling.launcher.waiting import Deadline
 from tests.e2e.waiting import eventually
-from tests.machines.lan import Lan, Machine
+from tests.machines.lan import Lan, Machine, join_line
 
 slow = pytest.mark.slow
 
@@ -112,7 +114,7 @@ def test_a_clock_that_is_off_is_refused(
 
 
 def test_a_revoked_token_is_refused(two: Lan, newcomer: Machine) -> None:
-    join = two[1]("podling token create").strip()
+    join = join_line(two[1]("podling token create"))
     two[1](f"podling token revoke {join.split()[-1]}")
     assert "revoked" in newcomer.refuses(join)
 
@@ -130,6 +132,20 @@ def test_a_machine_joins_once(two: Lan, token: str) -> None:
     join = f"podling join 192.168.77.1 --token {token}"
     assert "start it with: podling up" in two[2].refuses(join)
     assert "is in use" in two[2].refuses(f"{join} --dir again")
+
+
+def test_status_names_the_cluster_version_and_a_port_that_was_closed_later(two: Lan) -> None:
+    rule, status = "INPUT -p tcp --dport 10250 -j REJECT", partial(two[2], "podling status")
+    two[2].root(f"iptables -A {rule}")
+    expected = "vm1 cannot reach TCP port 10250 of vm2", f"cluster version is {commands.VERSION}"
+    eventually(lambda: all(map(status().count, expected)), 60, status)
+    two[2].root(f"iptables -D {rule}")
+
+
+def test_commands_for_images_name_their_machine(two: Lan) -> None:
+    assert "on vm2 only" in two[2]("podling image map web:1 -- sleep 1")
+    listed = two[1]("podling image list")
+    assert "on vm1 only" in listed and "web:1" not in listed
 
 
 def test_a_node_has_no_power_over_the_cluster(two: Lan) -> None:
@@ -186,7 +202,7 @@ def wait_until_locked_out(removed: Machine, member: Machine) -> None:
 
 
 def test_a_machine_that_is_removed_loses_access_and_stops(two: Lan, newcomer: Machine) -> None:
-    join = two[1]("podling token create --nodes-only --uses 2").strip()
+    join = join_line(two[1]("podling token create --nodes-only --uses 2"))
     newcomer(f"ip address add 192.168.77.33/24 dev eth0; {join} --advertise 192.168.77.33")
     node = tls.client_context(newcomer.layout, "node-vm3")
     with closing(

@@ -78,8 +78,8 @@ def join(
         if hello.has_tunnel and machine.has_node:
             stack.enter_context(tunnel_probe.answering(machine.address))
         _check_mtu(probe, server)
-        offer = _request(registrar, server, "/v1/preflight", request, deadline, say)
-    settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}")
+        offer = _request(registrar, server, "/v1/preflight", request, deadline)
+    settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}", ignore_unknown=True)
     cluster = membership.on_machine(settings, machine, joined=True)
     membership.check_shared_volumes(cluster)
     addresses.listen(cluster).close()
@@ -89,7 +89,9 @@ def join(
         if other.name in offer.running:
             _check_path(probe, cluster, other)
         else:
-            say(f"warning: {other.name} is down, so the way to it was not checked")
+            say(
+                f"warning: {other.name} is down or still starting, so the way to it was not checked"
+            )
 
     say(f"joining as {machine.name} at {machine.address}")
     signing_requests = {
@@ -97,7 +99,7 @@ def join(
         for name in credentials.machine_identities(machine)
     }
     request = replace(request, signing_requests=signing_requests)
-    offer = _request(registrar, server, "/v1/join", request, deadline, say)
+    offer = _request(registrar, server, "/v1/join", request, deadline)
     for name, text in {**offer.files, "ca.crt": hello.authority}.items():
         write_private(layout.pki / name, text, durable=True)
     roster.save(offer.roster, layout)
@@ -159,7 +161,7 @@ def _check_path(probe: ApiProbe, cluster: Cluster, other: Machine) -> None:
     if closed := [str(port) for port in ports if not _is_open(other.address, port)]:
         raise MachineError(
             f"cannot connect to TCP port {', '.join(closed)} of {other.name} ({other.address}): "
-            "open it in the firewall, or run `podling up` there"
+            "open it in the firewall"
         )
     _check_mtu(probe, other.address)
 
@@ -188,15 +190,10 @@ def _is_open(address: str, port: int) -> bool:
 
 
 def _request(
-    probe: ApiProbe,
-    server: str,
-    path: str,
-    request: JoinRequest,
-    deadline: Deadline,
-    say: Callable[[str], None],
+    probe: ApiProbe, server: str, path: str, request: JoinRequest, deadline: Deadline
 ) -> Offer:
     """Repeated while the cluster says that it is busy."""
-    body, waiting_for = msgspec.json.encode(request), ""
+    body, waiting_for = msgspec.json.encode(request), f"{server} to answer"
 
     def attempt() -> bytes | None:
         nonlocal waiting_for
@@ -210,9 +207,7 @@ def _request(
                 ) from None
             if error.status != HTTPStatus.SERVICE_UNAVAILABLE:
                 raise MachineError(error.message) from None
-            if error.message != waiting_for:
-                waiting_for = error.message
-                say(f"waiting for {waiting_for}")
+            waiting_for = error.message
             return None
 
     answer = deadline.wait_for(attempt, lambda: waiting_for, RETRY_SECONDS)
