@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+import orjson
+
 from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.resources import selectable_fields
 from podling.controlplane.apiserver.resources.record import (
@@ -139,6 +141,7 @@ def _resource(
         scaling=CustomScaling(parts["scale"]) if parts.get("scale") else BuiltInScaling(),
         patch_types=PATCH_TYPES,
         deprecation=_deprecation(kind, version),
+        spec_hash=hash(orjson.dumps([spec, accepted], option=orjson.OPT_SORT_KEYS)),
     )
 
 

@@ -113,6 +113,10 @@ class Resource:
     """None: this is the version that is stored."""
     warning: str = ""
     """The warning on creation; not empty if nothing acts on the kind's objects yet."""
+    spec_hash: int = 0
+    """Of a custom kind: changes with the spec and the accepted names of its definition.
+
+    The generation would not do: a deletion raises it."""
 
     @property
     def stored(self) -> "Resource":

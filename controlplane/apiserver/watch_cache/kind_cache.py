@@ -161,9 +161,14 @@ class KindCache:
         self._labels = LabelIndex()
         for key, entry in self._entries.items():
             self._labels.update(key, after=entry.labels)
+        self.changed = revision
+        self.forget(revision)
+
+    def forget(self, revision: int) -> None:
+        """Empty the window: no watch can begin before `revision`."""
         self._window.clear()
         self._window_bytes = 0
-        self.changed = self.forgotten = revision
+        self.forgotten = revision
 
     def apply(self, event: Event) -> Change:
         """Take in one event of the store. Raises encoded.Undecodable and changes nothing."""

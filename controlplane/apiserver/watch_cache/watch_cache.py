@@ -7,7 +7,7 @@ because one watch feeds them all in order.
 
 When the store goes away the cache keeps what it has and takes up its watch where it ended. Only if
 the store has meanwhile compacted that revision is everything reloaded; every watch is then ended,
-so that its client lists again.
+so that its client lists again. So are the watches of a custom kind whose definition has a new spec.
 """
 
 import asyncio
@@ -188,6 +188,10 @@ class WatchCache:
             self._watchers.pop(prefix).end(End.EXPIRED)
         for prefix, resource in stored.items():
             if prefix in self._caches:
+                if self._caches[prefix].resource.spec_hash != resource.spec_hash:
+                    # Open watches and past events have the versions and schemas of the old one.
+                    self._watchers[prefix].end(End.REDEFINED)
+                    self._caches[prefix].forget(self.revision)
                 self._caches[prefix].describe(resource)
                 self._check_encoded(prefix)
                 continue

@@ -68,13 +68,15 @@ class WatchStreams:
         await self._cache.encoded(resource)
         return _WatchStream(self, resource, selection, options, form).run
 
-    def begin(self, stream: "_WatchStream", sink: Sink) -> _Beginning:
+    def begin(self, stream: "_WatchStream", sink: Sink) -> _Beginning | None:
         """The state or the changes a watch begins with, and its place among the watchers.
 
         Nothing can happen between the two, because nothing here waits. Raises TooOld, or NotLoaded
-        if the cache has been lost since the watch was opened.
+        if the cache has been lost since the watch was opened; None if the kind was redefined.
         """
         cache = self._cache.of(stream.resource)
+        if cache.resource.spec_hash != stream.resource.spec_hash:
+            return None
         version = int(stream.options.resource_version or "0")
         wanted = stream.options.send_initial_events
         state, changes, after = None, [], max(version, self._cache.revision)
@@ -135,6 +137,8 @@ class _WatchStream:
         except (TooOld, NotLoaded) as error:
             sink.write(self.form.error(errors.Expired(str(error))))
             return
+        if beginning is None:
+            return
         try:
             await self._send_initial(beginning, sink)
             await self._live(beginning, ends_at)
@@ -184,7 +188,7 @@ class _WatchStream:
                 beginning.watcher.write_error(
                     errors.Expired("The watch missed events: list again.")
                 )
-            case End.STOPPING | None:
+            case End.REDEFINED | End.STOPPING | None:
                 pass
 
 

@@ -24,6 +24,7 @@ class End(Enum):
     """Why a watch ends before its time."""
 
     EXPIRED = "the cache was reloaded, events may have been missed"
+    REDEFINED = "the definition of the kind has changed"
     SLOW = "the client did not take what it was sent"
     STOPPING = "the server stops"
 
