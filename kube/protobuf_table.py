@@ -74,6 +74,8 @@ def _table() -> dict[str, dict[str, Any]]:
 
 def message_of(api_version: str, kind: str) -> str | None:
     """The message that a kind's bytes are. DeleteOptions come under any version."""
+    if kind == "APIVersions":  # `/api` names none.
+        api_version = api_version or "v1"
     if kind == "DeleteOptions":
         return _DELETE_OPTIONS
     if api_version.startswith("meta.k8s.io/") and f"{_META}.{kind}" in _PARTIAL_MESSAGES:

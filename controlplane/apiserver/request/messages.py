@@ -92,6 +92,8 @@ class ApiResponse(Struct, frozen=True):
     """Values of `Set-Cookie`, which cannot be joined."""
     tunnel: Tunnel | None = None
     """Of status 101: who gets the connection once the head of the answer is written."""
+    negotiated: str = ""
+    """The media type in which a `body` of JSON is sent; empty: the best for a plain object."""
 
 
 def json_response(

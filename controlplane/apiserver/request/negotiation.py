@@ -98,10 +98,13 @@ def negotiate(
     accept: str,
     shapes: frozenset[Shape] = OBJECT_SHAPES,
     media_types: Sequence[str] = (JSON,),
+    *,
+    has_message: bool = True,
 ) -> Accepted:
     """The best form that the client takes and the caller can write.
 
-    `media_types` are what the caller can write, its favourite first. Raises errors.NotAcceptable.
+    `media_types` are what the caller can write, its favourite first. Of a kind without a protobuf
+    message only the metadata comes in protobuf. Raises errors.NotAcceptable.
     """
     if not accept.strip():
         return Accepted(media_types[0])
@@ -110,6 +113,7 @@ def negotiate(
         accepted
         for clause in clauses
         if (accepted := _match(clause, shapes, media_types)) is not None
+        and (has_message or accepted != Accepted(PROTOBUF))
     ]
     if not found:
         raise errors.NotAcceptable(accepted=list(media_types))

@@ -76,15 +76,20 @@ def negotiate(accept: str, route: Route, resource: Resource) -> Accepted:
     part = resource.subresources.get(route.subresource)
     is_shown = part.kind in (resource.kind.kind, "Scale") if part else "get" in resource.verbs
     shapes = negotiation.OBJECT_SHAPES if is_shown else negotiation.ONLY_PLAIN
-    return negotiation.negotiate(accept, shapes, _media_types(resource.kind, route.verb == "watch"))
+    media_types: tuple[str, ...] = negotiation.OBJECT_TYPES
+    if route.verb == "watch":
+        # The events that wait for a webhook are relayed as JSON.
+        media_types = (JSON,) if resource.waits else (JSON, PROTOBUF)
+    elif route.verb == "deletecollection" and not _has_message(resource.kind):
+        media_types = (JSON, YAML)  # It answers with whole objects.
+    return negotiation.negotiate(
+        accept, shapes, media_types, has_message=_has_message(resource.kind)
+    )
 
 
 @lru_cache(maxsize=1024)
-def _media_types(kind: Kind, is_watch: bool) -> tuple[str, ...]:
-    impossible = {YAML} if is_watch else set()
-    if not protobuf_encoder.has_message(kind.api_version, kind.kind):
-        impossible.add(PROTOBUF)
-    return tuple(one for one in negotiation.OBJECT_TYPES if one not in impossible)
+def _has_message(kind: Kind) -> bool:
+    return protobuf_encoder.has_message(kind.api_version, kind.kind)
 
 
 def render_object(form: Form, value: bytes) -> bytes:

@@ -91,17 +91,13 @@ class RequestHandler:
         route = routes.parse(request.method, request.path, request.query)
         try:
             response = await self._answer(request, route, body)
-        except ApiError as error:
-            response = error_response(error)
-        except StorageError as error:
-            response = error_response(api_errors.to_api_error(error))
-        except Exception as error:
-            log.exception("%s %s failed", request.method, request.path)
-            text = f"{type(error).__name__}, see the log of this server"
-            response = error_response(errors.InternalError(text))
+            response = await self._responses.finish(request, route, response)
+        except Exception as error:  # noqa: BLE001 - it becomes a Status
+            response = error_response(_as_api_error(request, error))
+            response = await self._responses.finish(request, route, response)
         known = route.is_resource and serving.find(self._catalogue, route) is not None
         self._responses.observe(route, known, response.status, loop.time() - began)
-        return await self._responses.finish(request, route, response)
+        return response
 
     async def _answer(self, request: ApiRequest, route: Route, body: Body | None) -> ApiResponse:
         if request.refusal is not None:
@@ -158,7 +154,17 @@ class RequestHandler:
             texts = [resource.deprecation, *warning_headers.decode(response.headers)]
             headers = {**response.headers, **warning_headers.encode(texts)}
             response = replace(response, headers=headers)
-        return response
+        return replace(response, negotiated=request.form.accepted.media_type)
+
+
+def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:
+    """What the client is told; a bug is logged."""
+    if isinstance(error, ApiError):
+        return error
+    if isinstance(error, StorageError):
+        return api_errors.to_api_error(error)
+    log.error("%s %s failed", request.method, request.path, exc_info=error)
+    return errors.InternalError(f"{type(error).__name__}, see the log of this server")
 
 
 def error_response(error: ApiError) -> ApiResponse:

@@ -15,7 +15,13 @@ from msgspec.structs import replace
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
-from podling.controlplane.apiserver.request.negotiation import JSON, PROTOBUF, YAML
+from podling.controlplane.apiserver.request.negotiation import (
+    JSON,
+    OBJECT_TYPES,
+    ONLY_PLAIN,
+    PROTOBUF,
+    YAML,
+)
 from podling.controlplane.apiserver.request.routes import Route, is_true
 from podling.kube.encoding import protobuf_encoder, strict_json, yaml_writer
 from podling.kube.objects.errors import NotAcceptable
@@ -37,7 +43,7 @@ seconds until the answer began."""
 
 
 class Responses:
-    """Finishes answers, once they were observed."""
+    """Finishes answers, and knows who observes them."""
 
     def __init__(self, heavy: HeavyWork, ids: Callable[[], str], observe: Observer) -> None:
         self.observe = observe
@@ -56,7 +62,8 @@ class Responses:
         }
         content_type, body = response.content_type, response.body
         if body and content_type == JSON and _is_object(route, response):
-            content_type, body = await self._encoded(request, body)
+            media_type = response.negotiated or _media_type(request.header("accept"))
+            content_type, body = await self._encoded(request, media_type, body)
         response = replace(response, body=body, content_type=content_type, headers=headers)
         # A proxied server has seen Accept-Encoding itself.
         as_it_is = route.verb == "watch" or route.subresource == "proxy"
@@ -64,9 +71,10 @@ class Responses:
             response = await self._compressed(response)
         return response
 
-    async def _encoded(self, request: ApiRequest, body: bytes) -> tuple[str, bytes]:
+    async def _encoded(
+        self, request: ApiRequest, media_type: str, body: bytes
+    ) -> tuple[str, bytes]:
         """One object in the media type that the client takes."""
-        media_type = _media_type(request.header("accept"))
         if media_type == JSON and not _is_indented(request):
             return JSON, body if body.endswith(b"\n") else body + b"\n"
         weight = strict_json.weigh(body)
@@ -83,7 +91,7 @@ class Responses:
             weight = len(body) // BYTES_OF_A_VALUE
             body = await self._heavy.run(weight, _gzip, body)
             return replace(response, body=body, headers=headers)
-        if response.content_type not in negotiation.OBJECT_TYPES:
+        if response.content_type not in OBJECT_TYPES:
             return response
 
         async def compress(sink: Sink) -> None:
@@ -107,7 +115,7 @@ def _is_object(route: Route, response: ApiResponse) -> bool:
 def _media_type(accept: str) -> str:
     """What has no other encoding is sent as JSON, including the error that says so."""
     try:
-        return negotiation.negotiate(accept, media_types=negotiation.OBJECT_TYPES).media_type
+        return negotiation.negotiate(accept, ONLY_PLAIN, OBJECT_TYPES).media_type
     except NotAcceptable:
         return JSON
 

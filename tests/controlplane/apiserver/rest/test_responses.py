@@ -7,11 +7,12 @@ from typing import Any
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.request.negotiation import PROTOBUF, YAML
+from podling.controlplane.apiserver.request.negotiation import JSON, PROTOBUF, YAML
 from podling.kube import protobuf
 from podling.kube.encoding import strict_yaml
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
+from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS, crontab, define
 
 TABLE = "as=Table;v=v1;g=meta.k8s.io"
 PARTIAL = "as=PartialObjectMetadata;v=v1;g=meta.k8s.io"
@@ -66,6 +67,32 @@ async def test_metadata_alone_comes_in_protobuf_too(api: Api) -> None:
     listed = protobuf.decode((await api.get(CONFIG_MAPS, accept=f"{PROTOBUF};{PARTIAL}")).body)
     assert listed["kind"] == "PartialObjectMetadataList"
     assert listed["items"] == [{"metadata": created["metadata"]}]
+
+
+async def test_the_versions_of_the_core_group_in_protobuf(api: Api) -> None:
+    reply = await api.get("/api", accept=PROTOBUF)
+    assert (reply.content_type, protobuf.decode(reply.body)["versions"]) == (PROTOBUF, ["v1"])
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "accept", "media_type", "kind"),
+    [
+        ("GET", "/a", f"{PROTOBUF};{PARTIAL},{JSON}", PROTOBUF, "PartialObjectMetadata"),
+        ("GET", "", f"{PROTOBUF};{PARTIAL},{JSON}", PROTOBUF, "PartialObjectMetadataList"),
+        ("GET", "/a", f"{PROTOBUF},{JSON};{TABLE}", JSON, "Table"),
+        ("GET", "/a", f"{PROTOBUF},{JSON}", JSON, "Crontab"),
+        ("GET", "/a", PROTOBUF, PROTOBUF, "Status"),
+        ("DELETE", "", f"{PROTOBUF};{PARTIAL},{JSON}", JSON, "CrontabList"),
+    ],
+)
+async def test_of_custom_objects_only_the_metadata_comes_in_protobuf(
+    api: Api, method: str, path: str, accept: str, media_type: str, kind: str
+) -> None:
+    await define(api)
+    await api.create(CRONTABS, crontab())
+    reply = await api.ask(method, CRONTABS + path, accept=accept)
+    assert reply.content_type == media_type
+    assert (reply.json if media_type == JSON else protobuf.decode(reply.body))["kind"] == kind
 
 
 async def test_a_watch_in_protobuf(api: Api) -> None:
