@@ -2,23 +2,26 @@
 
     /readyz                 ok, or every check if one fails
     /readyz?verbose         every check
-    /readyz?exclude=etcd    without one
+    /readyz?exclude=etcd    without one; may be given several times
     /readyz/etcd            one alone
 
 Source: the Kubernetes document "Kubernetes API health endpoints", and upstream's `server/healthz`.
 """
 
 from collections.abc import Mapping
+from urllib.parse import parse_qs
 
-from podling.controlplane.apiserver.request.messages import ApiResponse
+from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.kube.objects import errors
 
 TEXT = "text/plain; charset=utf-8"
 
 
-def answer(name: str, checks: Mapping[str, str], query: Mapping[str, str]) -> ApiResponse:
+def answer(name: str, checks: Mapping[str, str], request: ApiRequest) -> ApiResponse:
     """`checks`: name -> why it fails; "" if it does not."""
-    excluded = {one for one in query.get("exclude", "").split(",") if one}
+    query = request.query
+    given = parse_qs(request.raw_query).get("exclude") or [query.get("exclude", "")]
+    excluded = {one.strip() for each in given for one in each.split(",")} - {""}
     looked_at = {check: why for check, why in checks.items() if check not in excluded}
     failed = any(looked_at.values())
     if not failed and "verbose" not in query:

@@ -74,7 +74,7 @@ class RestPaths:
                 checks = ALIVE if root == "/livez" else self._ready()
                 if check:
                     return health.answer_one(check, checks)
-                return health.answer(root.strip("/"), checks, request.query)
+                return health.answer(root.strip("/"), checks, request)
             case "/version":
                 return ApiResponse(200, orjson.dumps(self._version, option=orjson.OPT_INDENT_2))
             case "/debug" if route.path.rstrip("/") == "/debug/state":

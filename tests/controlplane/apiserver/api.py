@@ -180,6 +180,7 @@ class Api:
             {"accept": "application/json", **named},
             encoded,
             self.user,
+            raw_query=query,
         )
 
     async def ask(self, method: str, url: str, body: Any = None, **headers: str) -> Reply:

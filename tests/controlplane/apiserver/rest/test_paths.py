@@ -32,6 +32,7 @@ async def test_checks_by_their_names(api: Api) -> None:
     assert alone.status == 500
     assert alone.body == b"internal server error: the server is stopping\n"
     assert (await api.get("/readyz?exclude=shutdown")).body == b"ok"
+    assert (await api.get("/readyz?exclude=etcd&exclude=shutdown&exclude=ping")).body == b"ok"
     reply = await api.get("/readyz?verbose&exclude=shutdown,none")
     assert reply.status == 200
     assert b"[+]shutdown excluded: ok\n" in reply.body
