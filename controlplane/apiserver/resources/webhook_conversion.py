@@ -30,7 +30,7 @@ class WebhookConversion:
 
         Raises errors.InternalError.
         """
-        others = [obj for obj in objects if obj.get("apiVersion", api_version) != api_version]
+        others = [obj for obj in objects if not _has_version(obj, api_version)]
         if not others:
             return list(objects)
         try:
@@ -42,4 +42,8 @@ class WebhookConversion:
             group, _, version = others[0]["apiVersion"].partition("/")
             text = f"conversion webhook for {group}/{version}, Kind={others[0]['kind']} failed"
             raise errors.InternalError(f"{text}: {error}") from error
-        return [next(done) if obj in others else obj for obj in objects]
+        return [obj if _has_version(obj, api_version) else next(done) for obj in objects]
+
+
+def _has_version(obj: Object, api_version: str) -> bool:
+    return bool(obj.get("apiVersion", api_version) == api_version)
