@@ -90,7 +90,7 @@ def update(
         writer = Writer(manager or UNKNOWN, UPDATE, new["apiVersion"], subresource)
         write = _Write(_without_entries(old or {}), new, schema, reset)
         entries = _after_update(entries, write, writer, now)
-    return _with_entries(new, entries)
+    return with_entries(new, entries)
 
 
 def settled(old: Object, new: Object) -> Object:
@@ -188,7 +188,7 @@ def apply(
     if fields:
         same = last is not None and last["fieldsV1"] == fields and merged == live
         left.append(last if last and same else writer.entry(fields, now))
-    result = _with_entries(merged, manager_entries.ordered(left))
+    result = with_entries(merged, manager_entries.ordered(left))
     return last_applied.renewed(result, applied) if manager == last_applied.MANAGER else result
 
 
@@ -281,8 +281,8 @@ def _without_entries(obj: Object) -> Object:
     return {**obj, "metadata": kept}
 
 
-def _with_entries(obj: Object, entries: list[Object]) -> Object:
+def with_entries(obj: Object, entries: list[Object]) -> Object:
     """The object with these entries; without the field if there are none."""
     if not entries:
-        return obj
+        return _without_entries(obj)
     return {**obj, "metadata": {**meta.metadata(obj), "managedFields": entries}}

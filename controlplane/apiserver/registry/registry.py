@@ -469,6 +469,8 @@ def _manage(
         # One that was stored before a field had a default would else count as changed in it.
         resource.strategy.default(old)
     now, reset = timestamps.format_time(call.now), resource.reset.get(subresource, EMPTY)
+    if call.version is not None:
+        return version_rules.manage(call.version, old, new, call.manager, now, subresource)
     return managed_fields.update(old, new, resource.schema, call.manager, now, subresource, reset)
 
 

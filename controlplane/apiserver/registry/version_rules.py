@@ -1,4 +1,4 @@
-"""In which version an object is validated: in that of its writer, if it has rules of its own.
+"""What is done in the version of the writer: who owns which field, and validation by its own rules.
 
 The pipeline works on objects in the version that is stored. Where definitions say what each version
 demands, they are checked in the version of the request. Pure but for a webhook.
@@ -10,6 +10,8 @@ from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.patches import managed_fields, manager_entries
+from podling.kube.patches.field_sets import EMPTY
 
 
 def validate(
@@ -35,6 +37,19 @@ def validate_status(
     if version is None or version.conversion is None or not version.conversion.validates_alone:
         return strategy.validate_status(new, old)
     return version.strategy.validate_status(*_converted(version, new, old))
+
+
+def manage(
+    version: Resource, old: Object | None, new: Object, manager: str, now: str, subresource: str
+) -> Object:
+    """`managed_fields.update` of stored objects, with the fields named as `version` names them."""
+    before, after = (
+        (None, *_converted(version, new)) if old is None else _converted(version, old, new)
+    )
+    assert after is not None
+    reset = version.reset.get(subresource, EMPTY)
+    managed = managed_fields.update(before, after, version.schema, manager, now, subresource, reset)
+    return managed_fields.with_entries(new, manager_entries.of(managed))
 
 
 def _converted(version: Resource, *stored: Object) -> list[Object]:

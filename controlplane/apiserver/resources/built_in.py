@@ -67,12 +67,15 @@ def built_in(config: StrategyConfig) -> list[Resource]:
     }
     for name, (stored, to_stored, from_stored) in SECOND_VERSIONS.items():
         second = resources[name]
+        first_schema, second_schema = _schemas(resources[stored], second, to_stored, from_stored)
         first = resources[stored] = replace(
             resources[stored],
+            schema=first_schema,
             indexed=resources[stored].selectable | second.selectable,
         )
         resources[name] = replace(
             resources[name],
+            schema=second_schema,
             storage_prefix=first.storage_prefix,
             conversion=Conversion(first, to_stored, from_stored, VERSION_RULES.get(name, no_rules)),
             printer=_after(to_stored, first.printer),
@@ -89,6 +92,24 @@ def unstored(handled: Collection[Kind]) -> list[Resource]:
         if kind in handled
     ]
     return named + [resource for resource in measured() if resource.kind in handled]
+
+
+def _schemas(
+    first: Resource, second: Resource, to_first: Convert, to_second: Convert
+) -> tuple[Schema, Schema]:
+    """Of two versions whose fields differ: a write in one is compared in the other, too."""
+    versions = {
+        first.kind.api_version: (to_first, first.schema),
+        second.kind.api_version: (to_second, second.schema),
+    }
+
+    def in_version(obj: Object, api_version: str) -> tuple[Object, Schema] | None:
+        if api_version not in versions:
+            return None
+        convert, its_schema = versions[api_version]
+        return obj and convert(copy.deepcopy(obj)), its_schema
+
+    return replace(first.schema, convert=in_version), replace(second.schema, convert=in_version)
 
 
 def _after(to_stored: Convert, printer: Printer) -> Printer:

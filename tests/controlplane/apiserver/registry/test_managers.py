@@ -7,6 +7,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.kube.patches import field_sets, manager_entries
 from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.custom_resources import definitions
 from tests.controlplane.apiserver.smallest import smallest
 
 
@@ -76,3 +77,41 @@ async def test_a_change_that_the_server_undoes_is_none(api: Api) -> None:
 async def test_the_servers_own_objects_are_its_own(api: Api) -> None:
     first = (await api.get(kinds.NAMESPACE.path("", "kube-system"))).json
     assert set(owned(first)) == {"kube-apiserver"}
+
+
+async def test_a_manager_owns_fields_in_the_version_that_it_wrote(api: Api) -> None:
+    v1, v2 = (
+        f"/apis/autoscaling/{version}/namespaces/default/horizontalpodautoscalers"
+        for version in ("v1", "v2")
+    )
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    spec = {"scaleTargetRef": target, "maxReplicas": 3, "targetCPUUtilizationPercentage": 50}
+    made = await api.create(f"{v1}?fieldManager=old", {"metadata": {"name": "a"}, "spec": spec})
+    assert [entry["apiVersion"] for entry in manager_entries.of(made)] == ["autoscaling/v1"]
+    assert ".spec.targetCPUUtilizationPercentage" in owned(made)["old"]
+
+    metrics = (await api.get(f"{v2}/a")).json["spec"]["metrics"]
+    metrics[0]["resource"]["target"]["averageUtilization"] = 60
+    applied = {"spec": {"metrics": metrics}}
+    refused = await api.ask(
+        "PATCH", f"{v2}/a?fieldManager=new", applied, content_type="application/apply-patch+yaml"
+    )
+    assert refused.json["message"].endswith(
+        '"old" using autoscaling/v1: .spec.targetCPUUtilizationPercentage'
+    )
+    changed = (await api.patch(f"{v2}/a?fieldManager=new", applied)).json
+    assert owned(changed)["new"] == {".spec.metrics"}
+    assert owned(made)["old"] - owned(changed)["old"] == {".spec.targetCPUUtilizationPercentage"}
+
+
+async def test_each_version_of_a_custom_kind_has_an_entry_of_its_own(api: Api) -> None:
+    versions = definitions.version("v1"), definitions.version("v2", storage=False)
+    await definitions.define(api, definitions.definition(*versions))
+    await api.create(f"{definitions.CRONTABS}?fieldManager=me", definitions.crontab())
+    url = f"{definitions.CRONTABS.replace('/v1/', '/v2/')}/a?fieldManager=me"
+    changed = (await api.patch(url, {"spec": {"replicas": 2}})).json
+    first, second = manager_entries.of(changed)
+    assert first["apiVersion"] == "stable.example.com/v1"
+    assert second["apiVersion"] == "stable.example.com/v2"
+    assert second["fieldsV1"] == {"f:spec": {"f:replicas": {}}}
+    assert (await api.put(url, changed)).json == changed
