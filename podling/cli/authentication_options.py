@@ -1,4 +1,4 @@
-"""The flags of `podling apiserver` about who its callers are."""
+"""The flags about who the callers of `podling apiserver` are; `up` has those about people."""
 
 from collections.abc import Callable
 from typing import Any
@@ -6,9 +6,9 @@ from typing import Any
 import click
 
 from podling.launcher.apiserver.authentication_flags import ISSUER
+from podling.launcher.apiserver.user_flags import OidcFlags, read_token_file
 
-_OPTIONS = (
-    click.option("--token-auth-file", default="", help='CSV: token,user,uid,"group1,group2".'),
+_OF_PROGRAMS = (
     click.option(
         "--enable-bootstrap-token-auth", is_flag=True, help="Take tokens of Secrets for new nodes."
     ),
@@ -37,6 +37,9 @@ _OPTIONS = (
         show_default=True,
         help="Accept the tokens in pods for a year.",
     ),
+)
+_OF_USERS = (
+    click.option("--token-auth-file", default="", help='CSV: token,user,uid,"group1,group2".'),
     click.option("--oidc-issuer-url", default="", help="An OpenID provider, where users sign in."),
     click.option("--oidc-client-id", default="", help="Whom its tokens are meant for."),
     click.option("--oidc-ca-file", default="", help="Its authority; else the machine's."),
@@ -53,6 +56,27 @@ _OPTIONS = (
 
 def authentication_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Adds them all."""
-    for option in reversed(_OPTIONS):
+    for option in reversed(_OF_PROGRAMS):
+        command = option(command)
+    return user_options(command)
+
+
+def user_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Adds the token file and OIDC."""
+    for option in reversed(_OF_USERS):
         command = option(command)
     return command
+
+
+def read_user_options(given: dict[str, Any]) -> dict[str, Any]:
+    """The options of `podling up`, these as `ClusterSpec` takes them. Raises SettingsError."""
+    others = {name: value for name, value in given.items() if not name.startswith("oidc_")}
+    if oidc := {name: value for name, value in given.items() if name not in others}:
+        if "oidc_issuer_url" not in oidc:
+            raise click.UsageError(
+                "--oidc-* options replace all earlier ones: give --oidc-issuer-url"
+            )
+        others["oidc"] = OidcFlags(**oidc).oidc()
+    if "token_auth_file" in others:
+        others["static_tokens"] = read_token_file(others.pop("token_auth_file"))
+    return others

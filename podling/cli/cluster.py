@@ -9,6 +9,7 @@ from click.core import ParameterSource
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
+from podling.cli.authentication_options import read_user_options, user_options
 from podling.cli.lazy_group import load_command
 from podling.cli.options import directory
 from podling.launcher.cluster_file import HOLLOW_NODES_MAX, Cluster
@@ -68,6 +69,7 @@ def local_cluster(layout: Layout) -> LocalCluster:
     metavar="LIST",
     help="Which controllers run, such as '*,-deployment'; '' for none. The cluster keeps the list.",
 )
+@user_options
 @click.option(
     "--timings",
     default="local",
@@ -117,9 +119,11 @@ def up(
     """Make a cluster, or start what is missing of one; return when all is Ready.
 
     --replicas, --nodes and --timings are for a new cluster; one that is there keeps its own.
+    It also keeps the users of --token-auth-file and --oidc-*; other ones restart its replicas.
     """
     layout: Layout = context.obj
     given = {name: value for name, value in options.items() if _is_given(context, name)}
+    given = read_user_options(given)
     spec = ClusterSpec(**(ON_A_MACHINE | given if options["advertise"] else given))
     if restore is not None:
         context.invoke(

@@ -6,12 +6,15 @@ are chosen then and kept, so that kubeconfigs and bookmarks stay good over resta
 
 import dataclasses
 import ipaddress
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import yaml
 
+from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
 from podling.kube.objects import names
 from podling.launcher.errors import LauncherError
@@ -119,6 +122,9 @@ class Cluster:
     """The text of a KubeSchedulerConfiguration; empty: the default profile."""
     controllers: str = selection.ALL
     """Which of them run, as kube-controller-manager's `--controllers` says it."""
+    static_tokens: str = ""
+    """The text of a token file, with hashes for tokens: every machine that joins reads it."""
+    oidc: OidcConfig = NO_OIDC
     machine: MachineEntry | None = None
     """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
     shared_volumes: str = ""
@@ -247,12 +253,17 @@ def parse(text: str, path: str) -> Cluster:
                 "replicas": tuple(ReplicaEntry(**entry) for entry in content["replicas"]),
                 "nodes": tuple(NodeEntry(**entry) for entry in content["nodes"]),
                 "machine": MachineEntry(**content["machine"]) if content.get("machine") else None,
+                "oidc": _oidc(**content["oidc"]) if content.get("oidc") else NO_OIDC,
             }
         )
         _check(cluster)
     except (KeyError, TypeError, ValueError) as error:
         raise ClusterFileError(f"{path} is damaged ({error}); {REMEDY}") from error
     return cluster
+
+
+def _oidc(signing_algs: Sequence[str], **others: Any) -> OidcConfig:
+    return OidcConfig(signing_algs=tuple(signing_algs), **others)
 
 
 def _check(cluster: Cluster) -> None:
@@ -270,6 +281,7 @@ def _check(cluster: Cluster) -> None:
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
     selection.enabled(cluster.controllers)
+    static_tokens.parse(cluster.static_tokens)
     if cluster.max_pods < 1:
         raise ValueError(f"max_pods cannot be {cluster.max_pods}")
     if cluster.timings not in PROFILES:

@@ -7,6 +7,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from podling.aiokit import ids
+from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 from podling.controlplane.controllers import selection
 from podling.kube.objects import own_volumes
 from podling.launcher import addresses, cluster_file
@@ -38,6 +40,10 @@ class ClusterSpec:
     """The path of a KubeSchedulerConfiguration; also changes a cluster that exists."""
     controllers: str | None = None
     """Such as `*,-deployment`; empty: none run. Also changes a cluster that exists."""
+    static_tokens: str | None = None
+    """The text of a token file; empty: none. Also changes a cluster that exists."""
+    oidc: OidcConfig | None = None
+    """Where users sign in; also changes a cluster that exists."""
     advertise: str = ""
     """The address at which other machines reach this one; empty: none can join."""
     name: str = ""
@@ -53,6 +59,10 @@ class ClusterSpec:
             selection.enabled(self.controllers or "")
         except ValueError as error:
             raise LauncherError(f"--controllers: {error}") from None
+        try:
+            static_tokens.parse(self.static_tokens or "")
+        except ValueError as error:
+            raise LauncherError(f"static_tokens: {error}") from None
 
 
 def design(

@@ -17,6 +17,7 @@ from typing import Any, BinaryIO
 
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
+from podling.controlplane.apiserver.authentication import static_tokens
 from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
@@ -233,6 +234,12 @@ class LocalCluster:
         if spec.controllers is not None and spec.controllers != cluster.controllers:
             self.stop([replica.name for replica in cluster.replicas])
             changed = dataclasses.replace(changed, controllers=spec.controllers)
+        given = spec.static_tokens
+        tokens = cluster.static_tokens if given is None else static_tokens.hashed(given)
+        oidc = spec.oidc or cluster.oidc
+        if (tokens, oidc) != (cluster.static_tokens, cluster.oidc):
+            self.stop([replica.name for replica in cluster.replicas])
+            changed = dataclasses.replace(changed, static_tokens=tokens, oidc=oidc)
         if changed is not cluster:
             cluster_file.save(changed, self.layout.cluster_file)
         return changed

@@ -13,7 +13,7 @@ from podling.controlplane.apiserver.authentication.authenticators import (
 )
 from podling.controlplane.apiserver.authentication.bootstrap_tokens import BootstrapTokens
 from podling.controlplane.apiserver.authentication.oidc import OidcTokens
-from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
+from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.apiserver.authentication.service_accounts import (
     ServiceAccountConfig,
     ServiceAccountTokens,
@@ -28,10 +28,10 @@ class AuthenticationConfig:
     service_accounts: ServiceAccountConfig | None = None
     """None: their tokens are neither issued nor accepted."""
     static_tokens: Mapping[str, User] = field(default_factory=dict)
-    """Users by their tokens (--token-auth-file)."""
+    """Users by the SHA-256 of their tokens (--token-auth-file)."""
     bootstrap_tokens: bool = False
     """--enable-bootstrap-token-auth."""
-    oidc: OidcConfig | None = None
+    oidc: OidcConfig = NO_OIDC
     revoked_groups: Set[str] = frozenset()
     """Certificates with one of these are refused. It may grow: `ApiServer.disconnect_revoked`."""
 
@@ -61,6 +61,6 @@ class Authentication:
             found.append(self.tokens)
         if config.bootstrap_tokens:
             found.append(BootstrapTokens(objects, audiences, clock))
-        if config.oidc is not None:
+        if config.oidc.issuer_url:
             found.append(OidcTokens(config.oidc, audiences, clock))
         self.callers = Authenticators(found, audiences, config.revoked_groups)

@@ -66,7 +66,7 @@ class OidcTokens:
 
     async def _fetch(self) -> dict[str | None, jwt.PyJWK]:
         issuer = self._config.issuer_url
-        context = verifying_context(cafile=self._config.ca_file)
+        context = verifying_context(cadata=self._config.authority)
         async with aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(ssl=context),
             timeout=aiohttp.ClientTimeout(total=TIMEOUT),

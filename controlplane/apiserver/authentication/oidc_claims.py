@@ -27,9 +27,13 @@ class OidcConfig:
     groups_claim: str = ""
     groups_prefix: str = ""
     signing_algs: tuple[str, ...] = ("RS256",)
-    required_claims: Mapping[str, str] = field(default_factory=dict)
-    ca_file: str = ""
+    required_claims: Mapping[str, str] = field(default_factory=dict, hash=False)
+    authority: str = ""
     """PEM; empty: the machine's authorities."""
+
+
+NO_OIDC = OidcConfig("", "")
+"""There is no provider."""
 
 
 def user_of(claims: Mapping[str, Any], config: OidcConfig, now: float) -> User:

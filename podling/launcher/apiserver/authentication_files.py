@@ -5,36 +5,24 @@ CERT-DIR/sa.key     signs the tokens of service accounts; all servers of a clust
 
 from pathlib import Path
 
-from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.authentication import static_tokens
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
-from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.launcher.apiserver.apiserver_certificates import LOCK
 from podling.launcher.apiserver.authentication_flags import AuthenticationFlags
+from podling.launcher.apiserver.user_flags import read_token_file
 from podling.launcher.certificates import CredentialsError, ensure_token_key
 from podling.launcher.private_files import locked
 
 
 def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:
-    """Raises CredentialsError."""
-    oidc = None
-    if flags.oidc_issuer_url:
-        oidc = OidcConfig(
-            flags.oidc_issuer_url,
-            flags.oidc_client_id,
-            flags.oidc_username_claim,
-            flags.oidc_username_prefix,
-            flags.oidc_groups_claim,
-            flags.oidc_groups_prefix,
-            tuple(flags.oidc_signing_algs.split(",")),
-            flags.required_claims,
-            flags.oidc_ca_file,
-        )
+    """Raises CredentialsError or SettingsError."""
+    users = static_tokens.parse(static_tokens.hashed(read_token_file(flags.token_auth_file)))
+    oidc = flags.oidc()
     return AuthenticationConfig(
         _service_accounts(flags, cert_dir),
-        _static_tokens(flags.token_auth_file),
+        users,
         flags.enable_bootstrap_token_auth,
         oidc,
     )
@@ -61,15 +49,6 @@ def _service_accounts(flags: AuthenticationFlags, cert_dir: Path) -> ServiceAcco
         flags.max_expiration,
         flags.service_account_extend_token_expiration,
     )
-
-
-def _static_tokens(path: str) -> dict[str, User]:
-    if not path:
-        return {}
-    try:
-        return static_tokens.parse(_read("token-auth-file", path).decode())
-    except ValueError as error:
-        raise CredentialsError(f"--token-auth-file: {path}: {error}") from None
 
 
 def _read(flag: str, path: str) -> bytes:

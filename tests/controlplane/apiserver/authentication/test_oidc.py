@@ -72,8 +72,8 @@ async def provider(tmp_path: Path) -> AsyncIterator[OidcConfig]:
     site = web.TCPSite(runner, HOST, 0, ssl_context=context)
     await site.start()
     issuer = f"https://{HOST}:{runner.addresses[0][1]}"
-    ca_file = str(certificates.path("ca.crt"))
-    yield OidcConfig(issuer, "podling", signing_algs=("ES256",), ca_file=ca_file)
+    authority = certificates.path("ca.crt").read_text()
+    yield OidcConfig(issuer, "podling", signing_algs=("ES256",), authority=authority)
     await runner.cleanup()
 
 

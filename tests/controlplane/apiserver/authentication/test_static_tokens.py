@@ -15,7 +15,10 @@ JANE = User("jane", ("admins", "people", AUTHENTICATED), "42")
 async def test_a_file_lists_tokens_with_their_users() -> None:
     users = static_tokens.parse(FILE)
     assert users == {"secret": JANE, "other": User("bob", (AUTHENTICATED,), "43")}
-    tokens = StaticTokens(users, ["api"])
+    kept = static_tokens.hashed(FILE)
+    tokens = StaticTokens(static_tokens.parse(kept), ["api"])
+    assert "secret" not in kept
+    assert await tokens.authenticate(kept.partition(",")[0], ["api"]) is None
     found = await tokens.authenticate("secret", ["x", "api"])
     assert found is not None and (found.user, found.audiences) == (JANE, ("api",))
     assert await tokens.authenticate("secret", ["x"]) is None

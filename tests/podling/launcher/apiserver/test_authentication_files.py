@@ -29,8 +29,8 @@ def test_files_are_read(tmp_path: Path) -> None:
     )
     flags.check()
     made = authentication_files.read(flags, tmp_path)
-    assert made.static_tokens["secret"].name == "jane"
-    assert made.oidc is not None and made.oidc.required_claims == {"org": "x"}
+    assert [user.name for user in made.static_tokens.values()] == ["jane"]
+    assert made.oidc.required_claims == {"org": "x"}
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_files_that_cannot_be_used(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     Path("odd").write_text("x")
-    with pytest.raises(CredentialsError, match=words):
+    with pytest.raises((CredentialsError, SettingsError), match=words):
         authentication_files.read(AuthenticationFlags(**flags), tmp_path)
 
 
@@ -56,6 +56,10 @@ def test_files_that_cannot_be_used(
     [
         ({"oidc_issuer_url": "https://x"}, "must be given together"),
         ({"oidc_issuer_url": "http://x", "oidc_client_id": "y"}, "is not an https URL"),
+        ({"oidc_groups_claim": "groups"}, "must be given together"),
+        ({"oidc_signing_algs": "RS256,none"}, '"none" is none of ES256, '),
+        ({"oidc_ca_file": "/dev/null"}, "--oidc-ca-file: /dev/null: "),
+        ({"oidc_ca_file": "/missing"}, "--oidc-ca-file: /missing: No such file"),
         ({"oidc_required_claim": ["x"]}, "key=value"),
         ({"service_account_jwks_uri": "http://x"}, "is not an https URL"),
         ({"service_account_max_token_expiration": "30m"}, "between 1 hour"),

@@ -1,0 +1,103 @@
+"""How people sign in besides by certificate, as `podling up` and `apiserver` are told it.
+
+Names and meanings are kube-apiserver's (Kubernetes reference, "kube-apiserver").
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from podling.aiokit.tls import verifying_context
+from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.launcher.flag_values import SettingsError
+
+SIGNING_ALGS = ("ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512")
+
+
+@dataclass(frozen=True, slots=True)
+class OidcFlags:
+    """What the command line says of an OpenID provider; the defaults mean none."""
+
+    oidc_issuer_url: str = ""
+    oidc_client_id: str = ""
+    oidc_ca_file: str = ""
+    oidc_username_claim: str = "sub"
+    oidc_username_prefix: str = ""
+    oidc_groups_claim: str = ""
+    oidc_groups_prefix: str = ""
+    oidc_required_claim: Sequence[str] = ()
+    oidc_signing_algs: str = "RS256"
+
+    def oidc(self) -> OidcConfig:
+        """Checked, and with the content of its file. Raises SettingsError."""
+        config = OidcConfig(
+            self.oidc_issuer_url,
+            self.oidc_client_id,
+            self.oidc_username_claim,
+            self.oidc_username_prefix,
+            self.oidc_groups_claim,
+            self.oidc_groups_prefix,
+            _signing_algs(self.oidc_signing_algs),
+            _required_claims(self.oidc_required_claim),
+            _authority(self.oidc_ca_file),
+        )
+        if config != NO_OIDC:
+            if not config.issuer_url or not config.client_id:
+                raise SettingsError("--oidc-issuer-url and --oidc-client-id must be given together")
+            check_https("oidc-issuer-url", config.issuer_url)
+        return config
+
+
+def read_token_file(path: str) -> str:
+    """The text of a valid --token-auth-file; empty without a path. Raises SettingsError."""
+    if not path:
+        return ""
+    try:
+        text = Path(path).expanduser().read_text(encoding="utf-8")
+        static_tokens.parse(text)
+    except OSError as error:
+        raise SettingsError(f"--token-auth-file: {error}") from None
+    except ValueError as error:
+        raise SettingsError(f"--token-auth-file: {path}: {error}") from None
+    return text
+
+
+def check_https(flag: str, url: str) -> None:
+    """Raises SettingsError."""
+    try:
+        parts = urlsplit(url)
+    except ValueError:
+        parts = None
+    if parts is None or parts.scheme != "https" or not parts.netloc:
+        raise SettingsError(f'--{flag}: "{url}" is not an https URL')
+
+
+def _signing_algs(text: str) -> tuple[str, ...]:
+    names = tuple(text.split(","))
+    for name in names:
+        if name not in SIGNING_ALGS:
+            known = ", ".join(SIGNING_ALGS)
+            raise SettingsError(f'--oidc-signing-algs: "{name}" is none of {known}')
+    return names
+
+
+def _required_claims(given: Sequence[str]) -> Mapping[str, str]:
+    pairs = [claim.partition("=") for claim in given]
+    if not all(name and equals for name, equals, _ in pairs):
+        raise SettingsError("--oidc-required-claim: claims are given as key=value")
+    return {name: value for name, _, value in pairs}
+
+
+def _authority(path: str) -> str:
+    if not path:
+        return ""
+    try:
+        # Comments between the certificates may have any characters; `ssl` takes only ASCII.
+        text = Path(path).expanduser().read_text(encoding="ascii", errors="ignore")
+        # An empty text would mean all of the machine's authorities.
+        verifying_context(cadata=text or "\n")
+    except OSError as error:
+        raise SettingsError(f"--oidc-ca-file: {path}: {error.strerror or error}") from None
+    return text
