@@ -7,7 +7,7 @@ how they do; of the others it reports whether they are ready, by whether their A
 
 import copy
 import hashlib
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass
 
 from podling.controlplane.apiserver.server_leases.endpoint_reconciler import Plan
@@ -37,6 +37,8 @@ class ReplicaComponents:
     image: str
     started: float
     """Seconds since 1970."""
+    members: Set[str] | None = None
+    """Names of the replicas that the cluster has, if they are known; the set may change."""
 
 
 def concerns(name: str, labels: Mapping[str, str]) -> bool:
@@ -62,7 +64,10 @@ def planner(own: ReplicaComponents) -> Plan:
             elif name in wanted:
                 writes += _to_status(pod, wanted[name]["status"])
             elif (address := meta.annotations(pod).get(ADDRESS)) and address not in alive:
-                writes += _to_status(pod, _not_ready(pod["status"]))
+                if own.members is None or pod["spec"].get("nodeName") in own.members:
+                    writes += _to_status(pod, _not_ready(pod["status"]))
+                else:
+                    writes.append(Remove(pod))  # It was removed, or is known from a backup.
         return writes
 
     return plan

@@ -29,6 +29,8 @@ class RosterWatch:
         """Every certificate of a removed machine has one of these."""
         self.nodes: set[tuple[str, str]] = set()
         """Name and address of each machine's node."""
+        self.replicas: set[str] = set()
+        """The name of each machine's replica."""
         self.subscribers: list[Callable[[], None]] = []
         """Called after each change."""
 
@@ -54,5 +56,7 @@ class RosterWatch:
             self.revoked_groups.update(MACHINE_UID + uid for uid in current.revoked)
             self.nodes.clear()
             self.nodes.update((m.node_name, m.address) for m in current.machines if m.has_node)
+            self.replicas.clear()
+            self.replicas.update(m.replica.name for m in current.replicas)
             for subscriber in self.subscribers:
                 subscriber()

@@ -137,13 +137,14 @@ def _api_config(
     timings = PROFILES[cluster.timings]
     toleration = round(timings.default_toleration)
     endpoint = Endpoint(entry.address, entry.api_port)
+    members = machines.replicas if cluster.machine else {each.name for each in cluster.replicas}
     return ApiServerConfig(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=cluster.service_network,
             advertised=endpoint,
             components=ReplicaComponents(
-                entry.name, endpoint, f"podling:{__version__}", system_wall_clock()
+                entry.name, endpoint, f"podling:{__version__}", system_wall_clock(), members
             ),
             authentication=AuthenticationConfig(
                 ServiceAccountConfig(

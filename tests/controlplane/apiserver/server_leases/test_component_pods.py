@@ -120,3 +120,17 @@ async def test_a_replica_at_a_new_address_replaces_its_pods() -> None:
         await asyncio.sleep(LEASE)
         pods = (await after.get(PODS)).json["items"]
         assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["podling:2"] * 4
+
+
+@on_virtual_time
+async def test_those_of_a_replica_that_the_cluster_no_longer_has_are_deleted() -> None:
+    store, members = MemoryStorage(), {"replica-1", "replica-2"}
+    first, line = replica(1), Line(store)
+    assert first.components is not None
+    first = replace(first, components=replace(first.components, members=members))
+    async with running_api(store, first) as api, running_api(line, replica(2)):
+        await until_ready_are(api, named(1) | named(2), RENEWAL)
+        await line.cut()
+        await until_ready_are(api, named(1) | named(2, is_ready=False), LEASE + 2 * RENEWAL)
+        members.remove("replica-2")
+        await until_ready_are(api, named(1), 2 * RENEWAL)
