@@ -48,7 +48,7 @@ def installed() -> Path:
 
 
 def found() -> Path:
-    """The machine's own."""
+    """The machine's own, of whatever version."""
     program = shutil.which("kubectl")
     if program is None:
         pytest.skip("no kubectl on PATH")

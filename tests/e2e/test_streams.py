@@ -4,7 +4,7 @@ import os
 import pty
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -78,10 +78,12 @@ class Kubectl:
             env=self._environment | environment,
         )
 
-    def start(self, *words: str, **values: object) -> "subprocess.Popen[str]":
+    def start(
+        self, *words: str, environment: Mapping[str, str] = {}, **values: object
+    ) -> "subprocess.Popen[str]":
         values.setdefault("stdout", subprocess.PIPE)
         return subprocess.Popen(  # type: ignore[call-overload,no-any-return]
-            [*self._command, *words], text=True, env=self._environment, **values
+            [*self._command, *words], text=True, env={**self._environment, **environment}, **values
         )
 
 
@@ -102,10 +104,18 @@ def test_exec_and_port_forward(kubectl: Kubectl, environment: dict[str, str]) ->
     assert ended.stderr == "b\ncommand terminated with exit code 3\n"
     ended = kubectl("exec", "-i", "web", "--", "cat", typed="typed", **environment)
     assert (ended.stdout, ended.returncode) == ("typed", 0)
-    with kubectl.start("port-forward", "pod/web", ":8080") as forwarding:
+    forward = ("port-forward", "-v=6", "pod/web", ":8080")
+    with kubectl.start(*forward, environment=environment, stderr=subprocess.STDOUT) as forwarding:
         assert forwarding.stdout is not None
         try:
-            address = forwarding.stdout.readline().split()[2]
+            said = ""
+            while not (line := forwarding.stdout.readline()).startswith("Forwarding from"):
+                assert line, said
+                said += line
+            # A WebSocket begins with a GET; kubectl would fall back to SPDY without a word.
+            (upgrade,) = [each for each in said.splitlines() if '/portforward"' in each]
+            assert ('verb="POST"' if environment else 'verb="GET"') in upgrade
+            address = line.split()[2]
             assert [fetch(f"http://{address}") for _ in range(3)] == ["hello\n"] * 3
         finally:
             forwarding.kill()
@@ -130,6 +140,20 @@ def test_run_with_input_and_with_a_terminal(kubectl: Kubectl) -> None:
         os.close(theirs)
         os.write(ours, b"test -t 0 && exit 7\n")
         assert shell.wait(60) == 7
+    os.close(ours)
+
+
+@pytest.mark.slow
+def test_run_attaches_a_terminal(podling_namespace: ClusterNamespace) -> None:
+    run = ["run", "-it", "--rm", "--restart=Never", "--image=busybox", "one", "--command", "--"]
+    script = "test -t 0 && read -r code && exit $code"
+    ours, theirs = pty.openpty()
+    with Kubectl(podling_namespace).start(
+        *run, "sh", "-c", script, stdin=theirs, stdout=theirs, stderr=theirs
+    ) as shell:
+        os.close(theirs)
+        os.write(ours, b"7\n")
+        assert shell.wait(120) == 7
     os.close(ours)
 
 

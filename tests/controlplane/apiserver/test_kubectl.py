@@ -159,3 +159,31 @@ async def test_diff_and_dry_run_change_nothing(kubectl: Kubectl) -> None:
     )
     assert code == 1, errors
     assert "n:2" in output
+
+
+ROLE = """
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: reader, namespace: default}
+rules: [{apiGroups: [""], resources: [pods], verbs: [VERB]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: reader, namespace: default}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: bob}]
+"""
+
+
+@pytest.mark.slow
+async def test_reconcile_changes_what_can_i_lists(kubectl: Kubectl) -> None:
+    for verb, options, expected in (
+        ("get", (), {"get"}),
+        ("list", (), {"get", "list"}),
+        ("watch", ("--remove-extra-permissions",), {"watch"}),
+    ):
+        await kubectl("auth", "reconcile", *options, "-f", "-", stdin=ROLE.replace("VERB", verb))
+        await kubectl("auth", "can-i", verb, "pods", "--as=bob")
+        listed = (await kubectl("auth", "can-i", "--list", "--as=bob")).splitlines()
+        (pods,) = [line for line in listed if line.startswith("pods ")]
+        assert set(pods.rpartition("[")[2].rstrip("] ").split()) == expected

@@ -61,6 +61,19 @@ async def test_kubectl_explains_applies_scales_and_shows_it(kubectl: Kubectl) ->
     assert (code, "the server" in said) == (1, True)
 
 
+@pytest.fixture
+def editor(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBE_EDITOR", "sed -i /replicas:/s/1/2/")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("editor")
+async def test_kubectl_edits_it(kubectl: Kubectl) -> None:
+    await kubectl("create", "-f", "-", stdin=json.dumps(crontab("a", replicas=1)))
+    assert "edited" in await kubectl("edit", "crontab", "a")
+    assert await kubectl("get", "crontab", "a", "-o", "jsonpath={.spec.replicas}") == "2"
+
+
 async def test_an_operator_holds_its_objects_and_reports_in_their_status(
     kubectl: Kubectl, tmp_path: Path
 ) -> None:
