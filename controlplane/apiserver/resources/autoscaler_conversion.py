@@ -10,6 +10,7 @@ from typing import Any
 
 import orjson
 
+from podling.kube import schema
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -67,20 +68,23 @@ def autoscaler_v2(obj: Object) -> Object:
     """An autoscaling/v1 HorizontalPodAutoscaler in the version that is stored; consumes it."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     annotations = dict(meta.annotations(obj))
-    metrics = _read(annotations, METRICS, list)
-    spec["metrics"] = [_metric_v2(metric, _SOURCES) for metric in metrics]
+    metrics = [_metric_v2(metric, _SOURCES) for metric in _read(annotations, METRICS, list)]
+    spec["metrics"] = _typed(metrics, "MetricSpec")
     if (utilization := spec.pop("targetCPUUtilizationPercentage", None)) is not None:
         target = {"type": "Utilization", "averageUtilization": utilization}
         spec["metrics"].append(_cpu({"target": target}))
     measured = [
         _metric_v2(metric, _STATUSES) for metric in _read(annotations, CURRENT_METRICS, list)
     ]
+    measured = _typed(measured, "MetricStatus")
     if (used := status.pop("currentCPUUtilizationPercentage", None)) is not None and not measured:
         measured = [_cpu({"current": {"averageUtilization": used}})]
+    conditions = _read(annotations, CONDITIONS, list)
+    behavior = _with_case(_read(annotations, BEHAVIOR, dict), str.lower)
     kept = (
         (status, "currentMetrics", measured),
-        (status, "conditions", _read(annotations, CONDITIONS, list)),
-        (spec, "behavior", _with_case(_read(annotations, BEHAVIOR, dict), str.lower)),
+        (status, "conditions", _typed(conditions, "HorizontalPodAutoscalerCondition")),
+        (spec, "behavior", _typed([behavior], "HorizontalPodAutoscalerBehavior") and behavior),
     )
     for part, field, value in kept:
         if value:
@@ -190,6 +194,12 @@ def _with_case(value: Any, case: Callable[[str], str]) -> Any:
             if each is not None
         }
     return value
+
+
+def _typed(values: list[Object], type_name: str) -> list[Object]:
+    """What an annotation held, in the form that is stored; nothing if Go could not decode it."""
+    findings = [schema.check(f"io.k8s.api.autoscaling.v2.{type_name}", each) for each in values]
+    return [] if any(each.type_errors for each in findings) else values
 
 
 def _read(annotations: dict[str, str], name: str, expected: type) -> Any:

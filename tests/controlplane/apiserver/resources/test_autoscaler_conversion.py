@@ -136,6 +136,33 @@ def test_a_spoilt_annotation_costs_only_itself(spoilt: str) -> None:
     assert CPU in autoscaler_v2(old)["spec"]["metrics"]
 
 
+@pytest.mark.parametrize(
+    ("name", "text", "status"),
+    [
+        (
+            METRICS,
+            '[{"type":"Resource","resource":{"name":"a","targetAverageUtilization":"x"}}]',
+            201,
+        ),
+        (METRICS, '[{"type":[]}]', 201),
+        (METRICS, '[{"type":"Pods","pods":{}},{}]', 422),
+        (BEHAVIOR, '{"ScaleUp":3}', 201),
+        (BEHAVIOR, '{"ScaleUp":{"Policies":[{}]}}', 422),
+        (BEHAVIOR, '{"Other":1}', 201),
+    ],
+)
+async def test_what_an_annotation_holds_is_decoded_like_a_body(
+    api: Api, name: str, text: str, status: int
+) -> None:
+    path = "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers"
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    metadata = {"name": "web", "annotations": {name: text}}
+    spec = {"scaleTargetRef": target, "maxReplicas": 3}
+    reply = await api.post(path, {"metadata": metadata, "spec": spec})
+    assert reply.status == status, reply.body
+    assert "annotations" not in reply.json["metadata"]
+
+
 async def test_both_versions_show_one_object(api: Api) -> None:
     """As `kubectl autoscale` makes it, and others read it."""
     path = "/apis/autoscaling/{}/namespaces/default/horizontalpodautoscalers"
