@@ -40,11 +40,10 @@ class ComponentStatuses:
         if request.route.verb == "list":
             page = Page(list(map(_entry, found.values())), self._cache.revision)
             body = b"".join(rendering.render_list(request.form, page))
-        elif request.name in found:
-            body = rendering.render_object(request.form, found[request.name])
-        else:
+            return ApiResponse(200, body, content_type=request.form.accepted.content_type)
+        if request.name not in found:
             raise errors.NotFound(kind=request.kind, name=request.name)
-        return ApiResponse(200, body, content_type=request.form.accepted.content_type)
+        return ApiResponse(200, rendering.render_object(request.form, found[request.name]))
 
     def _statuses(self) -> Iterator[Object]:
         for name, lease in LED.items():

@@ -56,11 +56,10 @@ class ResourceMetrics:
         if not request.name:
             entries = [Encoded(b"", 0, orjson.dumps(each), 0, {}, {}) for each in found]
             body = b"".join(rendering.render_list(request.form, Page(entries, revision)))
-        elif found:
-            body = rendering.render_object(request.form, orjson.dumps(found[0]))
-        else:
+            return ApiResponse(200, body, content_type=request.form.accepted.content_type)
+        if not found:
             raise errors.NotFound(kind=request.kind, name=request.name)
-        return ApiResponse(200, body, content_type=request.form.accepted.content_type)
+        return ApiResponse(200, rendering.render_object(request.form, orjson.dumps(found[0])))
 
     async def _select(
         self, kind: Kind, namespace: str, options: ListOptions

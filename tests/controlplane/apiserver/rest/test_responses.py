@@ -45,6 +45,7 @@ async def test_everything_comes_in_the_media_type_that_was_asked_for(
         CONFIG_MAPS,
         f"{CONFIG_MAPS}?limit=1",
         "/apis/apps/v1",
+        "/api/v1/componentstatuses/scheduler",
     ):
         reply = await api.get(path, accept=media_type)
         assert reply.content_type == media_type
