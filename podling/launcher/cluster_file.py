@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 import yaml
 
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
 from podling.kube.objects import names
@@ -281,7 +281,7 @@ def _check(cluster: Cluster) -> None:
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
     selection.enabled(cluster.controllers)
-    static_tokens.parse(cluster.static_tokens)
+    token_file.parse(cluster.static_tokens)
     if cluster.max_pods < 1:
         raise ValueError(f"max_pods cannot be {cluster.max_pods}")
     if cluster.timings not in PROFILES:

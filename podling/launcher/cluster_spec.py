@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from podling.aiokit import ids
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 from podling.controlplane.controllers import selection
 from podling.kube.objects import own_volumes
@@ -60,7 +60,7 @@ class ClusterSpec:
         except ValueError as error:
             raise LauncherError(f"--controllers: {error}") from None
         try:
-            static_tokens.parse(self.static_tokens or "")
+            token_file.parse(self.static_tokens or "")
         except ValueError as error:
             raise LauncherError(f"static_tokens: {error}") from None
 

@@ -17,7 +17,7 @@ from typing import Any, BinaryIO
 
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
@@ -235,7 +235,7 @@ class LocalCluster:
             self.stop([replica.name for replica in cluster.replicas])
             changed = dataclasses.replace(changed, controllers=spec.controllers)
         given = spec.static_tokens
-        tokens = cluster.static_tokens if given is None else static_tokens.hashed(given)
+        tokens = cluster.static_tokens if given is None else token_file.hashed(given)
         oidc = spec.oidc or cluster.oidc
         if (tokens, oidc) != (cluster.static_tokens, cluster.oidc):
             self.stop([replica.name for replica in cluster.replicas])

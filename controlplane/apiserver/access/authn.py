@@ -84,3 +84,7 @@ def _user_of(subject: Subject) -> User:
     if not name:
         return ANONYMOUS_USER
     return User(name, (*organizations, AUTHENTICATED))
+
+
+class InvalidToken(Exception):
+    """A token that does not authenticate its bearer; the text says why."""

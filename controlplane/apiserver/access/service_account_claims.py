@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver.access.authn import InvalidToken, User
 from podling.controlplane.apiserver.access.authz import Objects
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
@@ -25,10 +25,6 @@ SECRET_ISSUER = "kubernetes/serviceaccount"
 DELETION_LEEWAY = 60
 """Seconds for which a token is still good after its object's time has run out."""
 _EXTRA = "authentication.kubernetes.io/"
-
-
-class InvalidToken(Exception):
-    """A token that does not authenticate its bearer; the text says why."""
 
 
 def claims(

@@ -5,8 +5,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import InvalidToken, User
 from podling.kube.objects import errors
 
 

@@ -10,7 +10,7 @@ import jwt
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tls import verifying_context
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import InvalidToken
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig

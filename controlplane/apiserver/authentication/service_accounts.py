@@ -8,9 +8,8 @@ from typing import Any
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
 from podling.controlplane.apiserver.access import service_account_claims
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver.access.authn import InvalidToken, User
 from podling.controlplane.apiserver.access.authz import Objects
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.kube.objects.meta import Object

@@ -1,7 +1,8 @@
 """TokenRequests (`serviceaccounts/NAME/token`) and TokenReviews: tokens given out and looked at."""
 
+from podling.controlplane.apiserver.access.authn import InvalidToken
 from podling.controlplane.apiserver.access.authz import Objects
-from podling.controlplane.apiserver.access.service_account_claims import BOUND_KINDS, InvalidToken
+from podling.controlplane.apiserver.access.service_account_claims import BOUND_KINDS
 from podling.controlplane.apiserver.authentication.authenticators import Authenticators
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountTokens
 from podling.controlplane.apiserver.registry.admission import CREATE, Admission

@@ -5,7 +5,7 @@ CERT-DIR/sa.key     signs the tokens of service accounts; all servers of a clust
 
 from pathlib import Path
 
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
@@ -18,7 +18,7 @@ from podling.launcher.private_files import locked
 
 def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:
     """Raises CredentialsError or SettingsError."""
-    users = static_tokens.parse(static_tokens.hashed(read_token_file(flags.token_auth_file)))
+    users = token_file.parse(token_file.hashed(read_token_file(flags.token_auth_file)))
     oidc = flags.oidc()
     return AuthenticationConfig(
         _service_accounts(flags, cert_dir),

@@ -9,7 +9,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from podling.aiokit.tls import verifying_context
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.launcher.flag_values import SettingsError
 
@@ -56,7 +56,7 @@ def read_token_file(path: str) -> str:
         return ""
     try:
         text = Path(path).expanduser().read_text(encoding="utf-8")
-        static_tokens.parse(text)
+        token_file.parse(text)
     except OSError as error:
         raise SettingsError(f"--token-auth-file: {error}") from None
     except ValueError as error:

@@ -18,7 +18,7 @@ from podling.controlplane.apiserver.api_server import (
     ApiServerConfig,
     ApiServerDependencies,
 )
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.cluster_grpc.server import (
@@ -151,7 +151,7 @@ def _api_config(
                     layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
                     jwks_uri=f"https://{entry.address}:{entry.api_port}{issuer.KEYS}",
                 ),
-                static_tokens.parse(cluster.static_tokens),
+                token_file.parse(cluster.static_tokens),
                 bootstrap_tokens=True,
                 oidc=cluster.oidc,
                 revoked_groups=machines.revoked_groups,

@@ -3,8 +3,7 @@ from collections.abc import Sequence
 import pytest
 
 from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import InvalidToken, User
 from podling.controlplane.apiserver.authentication.authenticators import (
     Authenticated,
     Authenticators,

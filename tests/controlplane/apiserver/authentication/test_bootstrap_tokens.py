@@ -1,7 +1,6 @@
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import Api
 

@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.oidc import OidcTokens
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig

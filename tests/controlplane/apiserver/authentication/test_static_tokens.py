@@ -1,7 +1,7 @@
 import pytest
 
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.authentication import static_tokens
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.static_tokens import StaticTokens
 
 FILE = """\
@@ -13,10 +13,10 @@ JANE = User("jane", ("admins", "people", AUTHENTICATED), "42")
 
 
 async def test_a_file_lists_tokens_with_their_users() -> None:
-    users = static_tokens.parse(FILE)
+    users = token_file.parse(FILE)
     assert users == {"secret": JANE, "other": User("bob", (AUTHENTICATED,), "43")}
-    kept = static_tokens.hashed(FILE)
-    tokens = StaticTokens(static_tokens.parse(kept), ["api"])
+    kept = token_file.hashed(FILE)
+    tokens = StaticTokens(token_file.parse(kept), ["api"])
     assert "secret" not in kept
     assert await tokens.authenticate(kept.partition(",")[0], ["api"]) is None
     found = await tokens.authenticate("secret", ["x", "api"])
@@ -36,4 +36,4 @@ async def test_a_file_lists_tokens_with_their_users() -> None:
 )
 def test_a_line_that_cannot_be_understood_is_named(text: str, message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        static_tokens.parse(text)
+        token_file.parse(text)
