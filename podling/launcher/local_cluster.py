@@ -17,6 +17,7 @@ from typing import Any, BinaryIO
 
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
+from podling.controlplane.apiserver.authentication import token_file
 from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
@@ -236,6 +237,12 @@ class LocalCluster:
             if (value := getattr(spec, field)) not in (None, getattr(cluster, field)):
                 self.stop([node.name for node in cluster.nodes])
                 changed = dataclasses.replace(changed, **{field: value})
+        given = spec.static_tokens
+        tokens = cluster.static_tokens if given is None else token_file.hashed(given)
+        oidc = spec.oidc or cluster.oidc
+        if (tokens, oidc) != (cluster.static_tokens, cluster.oidc):
+            self.stop([replica.name for replica in cluster.replicas])
+            changed = dataclasses.replace(changed, static_tokens=tokens, oidc=oidc)
         if changed is not cluster:
             cluster_file.save(changed, self.layout.cluster_file)
         return changed

@@ -10,7 +10,7 @@ import jwt
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tls import verifying_context
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import InvalidToken
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
@@ -66,7 +66,7 @@ class OidcTokens:
 
     async def _fetch(self) -> dict[str | None, jwt.PyJWK]:
         issuer = self._config.issuer_url
-        context = verifying_context(cafile=self._config.ca_file)
+        context = verifying_context(cadata=self._config.authority)
         async with aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(ssl=context),
             timeout=aiohttp.ClientTimeout(total=TIMEOUT),

@@ -7,8 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 
 NO_PREFIX = "-"
 
@@ -27,9 +26,13 @@ class OidcConfig:
     groups_claim: str = ""
     groups_prefix: str = ""
     signing_algs: tuple[str, ...] = ("RS256",)
-    required_claims: Mapping[str, str] = field(default_factory=dict)
-    ca_file: str = ""
+    required_claims: Mapping[str, str] = field(default_factory=dict, hash=False)
+    authority: str = ""
     """PEM; empty: the machine's authorities."""
+
+
+NO_OIDC = OidcConfig("", "")
+"""There is no provider."""
 
 
 def user_of(claims: Mapping[str, Any], config: OidcConfig, now: float) -> User:

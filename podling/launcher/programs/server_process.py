@@ -18,6 +18,7 @@ from podling.controlplane.apiserver.api_server import (
     ApiServerConfig,
     ApiServerDependencies,
 )
+from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.cluster_grpc.server import (
@@ -136,20 +137,23 @@ def _api_config(
     timings = PROFILES[cluster.timings]
     toleration = round(timings.default_toleration)
     endpoint = Endpoint(entry.address, entry.api_port)
+    members = machines.replicas if cluster.machine else {each.name for each in cluster.replicas}
     return ApiServerConfig(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=cluster.service_network,
             advertised=endpoint,
             components=ReplicaComponents(
-                entry.name, endpoint, f"podling:{__version__}", system_wall_clock()
+                entry.name, endpoint, f"podling:{__version__}", system_wall_clock(), members
             ),
             authentication=AuthenticationConfig(
                 ServiceAccountConfig(
                     layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
                     jwks_uri=f"https://{entry.address}:{entry.api_port}{issuer.KEYS}",
                 ),
+                token_file.parse(cluster.static_tokens),
                 bootstrap_tokens=True,
+                oidc=cluster.oidc,
                 revoked_groups=machines.revoked_groups,
             ),
             disabled_plugins=_disabled_plugins(cluster),

@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.access.service_account_claims import InvalidToken
+from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.oidc import OidcTokens
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
@@ -72,8 +71,8 @@ async def provider(tmp_path: Path) -> AsyncIterator[OidcConfig]:
     site = web.TCPSite(runner, HOST, 0, ssl_context=context)
     await site.start()
     issuer = f"https://{HOST}:{runner.addresses[0][1]}"
-    ca_file = str(certificates.path("ca.crt"))
-    yield OidcConfig(issuer, "podling", signing_algs=("ES256",), ca_file=ca_file)
+    authority = certificates.path("ca.crt").read_text()
+    yield OidcConfig(issuer, "podling", signing_algs=("ES256",), authority=authority)
     await runner.cleanup()
 
 
