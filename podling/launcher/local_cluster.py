@@ -223,26 +223,23 @@ class LocalCluster:
 
     def _reconfigure(self, cluster: Cluster, spec: ClusterSpec, profiles: str | None) -> Cluster:
         """Apply what is not None, and stop the processes that have to read it again."""
-        changed, hollow = cluster, spec.hollow_nodes
-        if hollow is not None and hollow != cluster.hollow_nodes:
-            self.stop([HOLLOW_NODES])
-            changed = dataclasses.replace(changed, hollow_nodes=hollow)
-        if profiles is not None and profiles != cluster.scheduler_config:
-            self.stop([replica.name for replica in cluster.replicas])
-            changed = dataclasses.replace(changed, scheduler_config=profiles)
-        if spec.controllers is not None and spec.controllers != cluster.controllers:
-            self.stop([replica.name for replica in cluster.replicas])
-            changed = dataclasses.replace(changed, controllers=spec.controllers)
-        for field in ("registry_mirror", "insecure_registry"):
-            if (value := getattr(spec, field)) not in (None, getattr(cluster, field)):
-                self.stop([node.name for node in cluster.nodes])
+        replicas = [replica.name for replica in cluster.replicas]
+        nodes = [node.name for node in cluster.nodes]
+        tokens = spec.static_tokens and token_file.hashed(spec.static_tokens)
+        settings: dict[str, tuple[Any, list[str]]] = {
+            "hollow_nodes": (spec.hollow_nodes, [HOLLOW_NODES]),
+            "scheduler_config": (profiles, replicas),
+            "controllers": (spec.controllers, replicas),
+            "static_tokens": (tokens, replicas),
+            "oidc": (spec.oidc, replicas),
+            "registry_mirror": (spec.registry_mirror, nodes),
+            "insecure_registry": (spec.insecure_registry, nodes),
+        }
+        changed = cluster
+        for field, (value, readers) in settings.items():
+            if value not in (None, getattr(cluster, field)):
+                self.stop(readers)
                 changed = dataclasses.replace(changed, **{field: value})
-        given = spec.static_tokens
-        tokens = cluster.static_tokens if given is None else token_file.hashed(given)
-        oidc = spec.oidc or cluster.oidc
-        if (tokens, oidc) != (cluster.static_tokens, cluster.oidc):
-            self.stop([replica.name for replica in cluster.replicas])
-            changed = dataclasses.replace(changed, static_tokens=tokens, oidc=oidc)
         if changed is not cluster:
             cluster_file.save(changed, self.layout.cluster_file)
         return changed

@@ -45,3 +45,20 @@ def test_scheduled_backups_replace_their_own_oldest(podling: Shell, tmp_path: Pa
     podling("backup", "--every=0")
     assert by_hand.exists()
     assert len(list(folder.iterdir())) == 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("new_keys", [False, True])
+def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
+    podling: Shell, tmp_path: Path, new_keys: bool
+) -> None:
+    saved, tokens = tmp_path / "saved", tmp_path / "tokens.csv"
+    tokens.write_text("secret,jane,1\n")
+    podling("up", "--replicas=1", "--nodes=0", f"--token-auth-file={tokens}")
+    podling("backup", str(saved))
+    podling("down", "--purge")
+
+    podling("up", f"--restore={saved}", *["--new-keys"] * new_keys)
+
+    found = cluster_file.load(Layout(podling.root).cluster_file)
+    assert ("jane" in found.static_tokens) != new_keys

@@ -128,8 +128,8 @@ def restore(
     """Make a new cluster with a backup's objects, keys and settings, and what `spec` was `given`.
 
     It has a new cluster id, so that no member of the old one can be taken for one of its own.
-    With `new_keys` the keys are left out, and `up` generates others. Returns the former
-    schedule, which does not go on by itself: its folder may be gone. Raises LauncherError.
+    With `new_keys` keys and static tokens are left out, and `up` generates other keys. Returns the
+    former schedule, which does not go on by itself: its folder may be gone. Raises LauncherError.
     """
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
@@ -145,6 +145,8 @@ def restore(
         with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
             cluster, listener = cluster_spec.design(spec, rng, network, former)
         listener.close()
+        if new_keys:
+            former = dataclasses.replace(former, static_tokens="")
         cluster = inheritance.settings(cluster, former, given)
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
         for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
