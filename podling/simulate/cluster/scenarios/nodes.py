@@ -4,14 +4,16 @@ import asyncio
 
 from podling.controlplane.controllers import pod_state
 from podling.kube import kinds
+from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.kinds import DEPLOYMENT, JOB, NODE, POD
+from podling.kube.objects import disruption
 from podling.simulate.cluster.faults import LAG
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.scenarios.apps import rolled_out
 from podling.simulate.cluster.user import User
 
 DISRUPTIONS_IGNORED = {
-    "rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]
+    "rules": [{"action": "Ignore", "onPodConditions": [{"type": disruption.TARGET}]}]
 }
 
 
@@ -61,7 +63,10 @@ async def node_autoscaling(user: User) -> None:
 
 
 async def preemption(user: User) -> None:
-    """No node gets more than it can take, and an important pod displaces exactly one other."""
+    """No node gets more than it can take, and an important pod displaces exactly one other.
+
+    A pod that was marked for disruption, and then not deleted, loses the mark.
+    """
     await user.machines.create_instance(autoscaled=False)  # the last that there may be
     await user.create(kinds.PRIORITY_CLASS, "high", value=1000)
     low = specs.workload("low", replicas=8, template=specs.template("low", cpu="2"))
@@ -69,6 +74,11 @@ async def preemption(user: User) -> None:
     await user.until_status(kinds.REPLICA_SET, "low", readyReplicas=8)
     await user.create(POD, "high", specs.pod(cpu="2", priorityClassName="high"))
     await user.until_condition(POD, "high", "Ready")
+    marked = {"status": {"conditions": [{"type": disruption.TARGET, "status": "True"}]}}
+    await user.client.patch(
+        POD, "high", marked, "default", content_type=STRATEGIC_MERGE_PATCH, subresource="status"
+    )
+    await user.until_condition(POD, "high", disruption.TARGET, "False")
     await user.delete(POD, "high")
     await user.until("all pods run again", lambda: len(user.ready("low")) == 8)
 
