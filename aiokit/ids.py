@@ -10,6 +10,8 @@ import string
 import uuid
 from collections.abc import Callable
 
+from podling.compat import old_names
+
 #: Returns a new unique identifier, for example an RFC 9562 UUID.
 IdSource = Callable[[], str]
 
@@ -32,3 +34,6 @@ def random_word(length: int) -> str:
 def system_rng() -> random.Random:
     """An rng seeded by the system, for jitter and tie-breaking outside simulations."""
     return random.Random(secrets.randbits(64))
+
+
+old_names.restore(__name__)

@@ -11,13 +11,19 @@ from typing import Any
 from urllib.parse import quote
 
 import orjson
-from msgspec import Struct
+from msgspec import Struct, StructMeta
+
+from podling.compat import old_names
 
 _PATH_SAFE = ":@!$&'()*+,;=~"
 """RFC 3986 lets these stand in a path segment; RBAC names such as `system:node` need the colon."""
 
 
-class Kind(Struct, frozen=True, cache_hash=True):
+class _KindType(StructMeta):
+    """A Struct's constructor belongs to its metaclass, which `podling.compat` extends."""
+
+
+class Kind(Struct, frozen=True, cache_hash=True, metaclass=_KindType):
     """One kind in one version."""
 
     group: str
@@ -80,6 +86,12 @@ _BUILT_IN = {name: _kind(name, row) for name, row in rows().items()}
 BUILT_IN = tuple(_BUILT_IN.values())
 STORED = tuple(_BUILT_IN[name] for name, row in rows().items() if "delete" in row["verbs"])
 """Those that have objects; the others are only created, such as SubjectAccessReview."""
+
+
+def find(group: str, version: str, plural: str) -> Kind | None:
+    """The built-in kind that a URL path names."""
+    named = (k for k in BUILT_IN if (k.group, k.version, k.plural) == (group, version, plural))
+    return next(named, None)
 
 
 def find_kind(api_version: str, kind: str) -> Kind | None:
@@ -167,3 +179,5 @@ VALIDATING_WEBHOOK_CONFIGURATION = _BUILT_IN[
 ]
 VOLUME_ATTACHMENT = _BUILT_IN["storage.k8s.io/v1 VolumeAttachment"]
 VOLUME_ATTRIBUTES_CLASS = _BUILT_IN["storage.k8s.io/v1 VolumeAttributesClass"]
+
+old_names.restore(__name__)

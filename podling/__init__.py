@@ -1,8 +1,23 @@
 """Podling: a Kubernetes that you pip install.
 
-The repository's top-level folders are the floors of the house; committed links beside this file
-make them one package, so `podling.controlplane.raft` is `controlplane/raft/` in the checkout.
-`docs/ARCHITECTURE.md` has the picture.
+The repository's top-level directories are linked into this package, so
+`podling.controlplane.raft` is `controlplane/raft/` in the checkout. `docs/ARCHITECTURE.md` has the
+picture.
 """
 
-__version__ = "0.1.0"
+import importlib
+from typing import TYPE_CHECKING
+
+from podling.compat import import_hook
+
+import_hook.install()
+
+if TYPE_CHECKING:
+    __version__: str
+else:
+
+    def __getattr__(name: str) -> str:
+        # In a checkout the version comes from git, which most importers should not wait for.
+        if name == "__version__":
+            return importlib.import_module("podling.version").current()
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -5,8 +5,9 @@ from typing import Any
 
 import click
 
-from podling import __version__
+import podling
 from podling.cli.lazy_group import LazyGroup
+from podling.compat import commands as old_commands
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 
@@ -41,6 +42,12 @@ COMMANDS = {
 class MainGroup(LazyGroup):
     """All commands there are."""
 
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        command = super().get_command(ctx, cmd_name)
+        if command is not None:
+            old_commands.restore(cmd_name, command)
+        return command
+
     def invoke(self, ctx: click.Context) -> Any:
         """A refusal or an unusable file is reported in a line; what else goes wrong is a defect."""
         try:
@@ -51,10 +58,24 @@ class MainGroup(LazyGroup):
             raise click.ClickException(str(error)) from error
 
 
+def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> None:
+    """Unlike click's own option, this looks the version up only when it is asked for."""
+    if wanted:
+        click.echo(f"podling, version {podling.__version__}")
+        context.exit()
+
+
 @click.group(
     cls=MainGroup, places=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]}
 )
-@click.version_option(__version__, prog_name="podling")
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_version,
+    help="Show the version and exit.",
+)
 @click.option(
     "--dir",
     "directory",

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from podling.compat import old_names
 from podling.kube.kinds import POD
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, member_of, shim_of, store_of
@@ -195,3 +196,6 @@ def _send(pid: int | None, number: signal.Signals) -> None:
             os.kill(pid, number)
         except ProcessLookupError:
             return
+
+
+old_names.restore(__name__)

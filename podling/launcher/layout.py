@@ -23,6 +23,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.compat import old_names
 from podling.launcher.errors import LauncherError
 
 SOCKET_PATH_MAX = 107
@@ -196,3 +197,6 @@ def _check_usable(folder: Path) -> None:
         raise DirectoryError(
             f"{folder} is not yours to write: give it to this user, or use another --dir"
         )
+
+
+old_names.restore(__name__)

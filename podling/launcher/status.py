@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from podling.compat import old_names
 from podling.kube.objects import conditions, meta
 from podling.launcher import cluster_file, hollow_nodes
 from podling.launcher.api_probe import ApiProbe, ProbeError
@@ -118,3 +119,6 @@ def _node(layout: Layout, node: NodeEntry, readiness: dict[str, str]) -> NodeSta
         pid=_pid(layout, node.name),
         shim_pid=_pid(layout, shim_of(node.name)),
     )
+
+
+old_names.restore(__name__)

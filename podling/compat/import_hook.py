@@ -1,0 +1,58 @@
+"""Makes the modules that have moved importable by their old paths."""
+
+import importlib
+import sys
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+_KUBE = {
+    "client": "http_transport kubeconfig transport",
+    "control": "async_workqueue event_recorder event_series informer leader_election lease_record "
+    "object_cache reconciler reflector workqueue",
+    "encoding": "strict_json watch_frames",
+    "objects": "conditions errors field_errors field_paths field_selectors generated_names "
+    "label_selectors meta names quantity timestamps",
+    "patches": "json_patch merge_patch strategic_merge",
+}
+MOVED = {
+    f"podling.kube.{module}": f"podling.kube.{package}.{module}"
+    for package, modules in _KUBE.items()
+    for module in modules.split()
+}
+"""Old module path -> today's."""
+CHANGED = frozenset(
+    f"podling.kube.{module}"
+    for module in (
+        "event_series", "field_selectors", "generated_names", "http_transport", "informer",
+        "reflector",
+    )
+)  # fmt: skip
+"""Old paths at which `podling.compat.flat_kube` overrides some of today's names."""
+
+
+class MovedModules:
+    """A finder and loader, as `importlib.abc` describes them."""
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        return ModuleSpec(name, self) if name in MOVED else None  # type: ignore[arg-type]
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Use an ordinary, empty module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        current = importlib.import_module(MOVED[module.__name__])
+        if module.__name__ not in CHANGED:
+            # The very same module, so that patching it by one path affects the other.
+            sys.modules[module.__name__] = current
+            return
+        names = {name: value for name, value in vars(current).items() if not name.startswith("__")}
+        overrides = importlib.import_module("podling.compat.flat_kube").OVERRIDES
+        vars(module).update(names, **overrides[module.__name__])
+
+
+def install() -> None:
+    """Add the hook after Python's own finders, so that it costs other imports nothing."""
+    sys.meta_path.append(MovedModules())

@@ -1,0 +1,120 @@
+"""Names and arguments that were renamed in modules which kept their path.
+
+Such a module ends with `old_names.restore(__name__)`, and the tables here say what that adds.
+"""
+
+import functools
+import importlib
+import operator
+import sys
+from collections.abc import Callable, Mapping
+from types import ModuleType
+from typing import Any
+
+_CLIENT = (
+    "ANY_VERSION", "JSON", "JSON_PATCH", "MERGE_PATCH", "PAGE", "STRATEGIC_MERGE_PATCH", "Client",
+    "ObjectList", "error_from",
+)  # fmt: skip
+_KINDS = ("ALL_VERBS", "CONNECT_VERBS", "EDIT_VERBS", "PROXY_VERBS", "Subresource")
+_DETAILS = "podling.compat.kind_details"
+
+NAMES: Mapping[str, Mapping[str, str]] = {
+    "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
+    "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
+    "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
+    "podling.launcher.local_cluster": {"Wanted": "podling.launcher.cluster_spec:ClusterSpec"},
+}
+"""Module -> old name -> `module:name` of today, which is imported on first use."""
+
+KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
+    "podling.launcher.chaos": {"Chaos.__init__": {"dice": "rng"}},
+    "podling.launcher.local_cluster": {
+        "LocalCluster.__init__": {"dice": "rng"},
+        "LocalCluster.up": {"wanted": "spec"},
+    },
+    "podling.testing.cluster": {
+        "TestCluster.__init__": {"dice": "rng"},
+        "TestCluster.up": {"wanted": "spec"},
+    },
+}
+"""Module -> method -> old keyword argument -> today's."""
+
+ATTRIBUTES: Mapping[str, Mapping[str, str]] = {
+    "podling.launcher.layout": {"Layout.launcher_state": "shim_state"},
+    "podling.launcher.status": {"NodeState.launcher_pid": "shim_pid"},
+}
+"""Module -> old attribute of a class -> today's."""
+
+KIND_ATTRIBUTES = (
+    "categories", "selectable_defaults", "selectable_fields", "served_subresources", "short_names",
+    "singular", "storage_key", "storage_prefix", "storage_range", "subresource", "subresources",
+    "verbs",
+)  # fmt: skip
+"""What `Kind` knew when it was also the API server's record of a resource."""
+
+
+def restore(module_name: str) -> None:
+    """Add the old spellings to a module that has just defined today's."""
+    module = sys.modules[module_name]
+    if module_name in NAMES:
+        vars(module)["__getattr__"] = functools.partial(_old_name, module_name)
+    for path, renamed in KEYWORDS.get(module_name, {}).items():
+        owner, name = _member(module, path)
+        setattr(owner, name, accepting(getattr(owner, name), renamed))
+    for path, current in ATTRIBUTES.get(module_name, {}).items():
+        setattr(*_member(module, path), property(operator.attrgetter(current)))
+    if module_name == "podling.kube.kinds":
+        _restore_kind(module.Kind)
+    elif module_name == "podling.launcher.local_cluster":
+        module.LocalCluster.__init__ = _ignoring_clock(module.LocalCluster.__init__)
+
+
+def accepting(function: Callable[..., Any], renamed: Mapping[str, str]) -> Callable[..., Any]:
+    """Wrap `function` so that it also accepts the old keywords in `renamed`."""
+
+    @functools.wraps(function)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        return function(*args, **{renamed.get(key, key): value for key, value in kwargs.items()})
+
+    return call
+
+
+def _old_name(module_name: str, name: str) -> Any:
+    if name not in NAMES[module_name]:
+        raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
+    module, _, current = NAMES[module_name][name].partition(":")
+    return getattr(importlib.import_module(module), current)
+
+
+def _member(module: ModuleType, path: str) -> tuple[type, str]:
+    owner, _, name = path.partition(".")
+    return getattr(module, owner), name
+
+
+def _ignoring_clock(initialize: Callable[..., None]) -> Callable[..., None]:
+    """`LocalCluster` took a wall clock as its second argument."""
+
+    @functools.wraps(initialize)
+    def call(self: object, *args: Any, clock: object = None, **kwargs: Any) -> None:
+        if len(args) + len(kwargs) > 3:
+            args = (args[0], *args[2:])
+        initialize(self, *args, **kwargs)
+
+    return call
+
+
+def _restore_kind(kind: Any) -> None:
+    metaclass = type(kind)
+    construct, fields = metaclass.__call__, len(kind.__struct_fields__)
+
+    def call(cls: type, *args: Any, **kwargs: Any) -> Any:
+        if len(args) + len(kwargs) <= fields:
+            return construct(cls, *args, **kwargs)
+        return importlib.import_module(_DETAILS).described(*args, **kwargs)
+
+    def detail(self: object, name: str) -> Any:
+        return getattr(importlib.import_module(_DETAILS).of(self), name)
+
+    metaclass.__call__ = call
+    for name in KIND_ATTRIBUTES:
+        setattr(kind, name, property(functools.partial(detail, name=name)))

@@ -1,0 +1,35 @@
+"""Podling's version: the release series, then the number of commits in its history.
+
+Every commit therefore has a higher version than its parent, without tags, and `pip install -U`
+sees that there is something to install. The build backend runs this file, so it imports only the
+standard library.
+"""
+
+import functools
+import subprocess
+from pathlib import Path
+
+SERIES = "0.2"
+BUILT = Path(__file__).with_name("VERSION")
+"""Holds the version in an sdist and in a wheel, which have no history."""
+GIT_DIRECTORY = Path(__file__).resolve().parents[1] / ".git"
+
+
+@functools.cache
+def current() -> str:
+    """The version of this installation; its last part is 0 if the history is unknown."""
+    if BUILT.exists():
+        return BUILT.read_text().strip()
+    try:
+        shallow, commit = _git("rev-parse", "--is-shallow-repository", "--short", "HEAD").split()
+        if shallow == "true":
+            # The commits cannot be counted, but two of them must not get the same version.
+            return f"{SERIES}.0+g{commit}"
+        return f"{SERIES}.{int(_git('rev-list', '--count', 'HEAD'))}"
+    except (OSError, ValueError, subprocess.CalledProcessError):
+        return f"{SERIES}.0"
+
+
+def _git(*arguments: str) -> str:
+    command = ["git", "--git-dir", str(GIT_DIRECTORY), *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
