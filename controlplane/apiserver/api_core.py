@@ -28,6 +28,7 @@ from podling.controlplane.apiserver.documents.issuer import KEYS, IssuerDocument
 from podling.controlplane.apiserver.documents.openapi import OpenApi
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.new_objects import NewObjects
+from podling.controlplane.apiserver.readiness import Readiness
 from podling.controlplane.apiserver.registry.access_plugins import (
     DeviceAdminAccess,
     EscalationPrevention,
@@ -171,6 +172,7 @@ class ApiCore:
         )
         self.in_flight = InFlight(config.in_flight)
         self.metrics = ApiMetrics(dependencies.metrics)
+        self.readiness = Readiness(storage, self.checks)
         self.handler = self._handler()
         new = NewObjects(
             storage, self.lists.refresh, dependencies.clock, dependencies.ids, bootstrap.USER
@@ -224,7 +226,7 @@ class ApiCore:
         self.heavy.close()
 
     def checks(self) -> Mapping[str, str]:
-        """What `/readyz` looks at: name -> why it fails, empty if it does not."""
+        """The readiness checks that need no I/O: name -> why it fails, empty if it passes."""
         loaded = self.cache.loaded.is_set()
         return {
             "ping": "",
@@ -423,7 +425,7 @@ class ApiCore:
         )
         paths = RestPaths(
             documents,
-            self.checks,
+            self.readiness,
             self._metrics_text,
             dependencies.store,
             self._config.podling_version,

@@ -117,7 +117,9 @@ class ListRequest(google.protobuf.message.Message):
     label_selector: builtins.str
     field_selector: builtins.str
     limit: builtins.int
-    """At most so many objects; 0 for as many as fit into a message."""
+    """At most so many objects; a page also ends before it outgrows a message of 4 MiB. 0 for all
+    objects in one message: beyond the client's receive limit, that fails with RESOURCE_EXHAUSTED.
+    """
     continue_token: builtins.str
     """From the response before, to get the page after."""
     resource_version: builtins.str

@@ -9,7 +9,7 @@ It sticks to one server and leaves it, for the next in the ring, when the server
 * breaks a connection: a GET goes to the next one, a write fails, because it may have happened;
 * answers a GET with 503 while another one answers it properly: it is leaving, or cut off.
 
-As an idle watch sends nothing, a server that still has streams is probed at `/readyz` whenever
+As an idle watch sends nothing, a server that still has streams is probed at `/livez` whenever
 nothing has come from it for `probe_interval`.
 
 Many clients that lose one server shake hands with the next at the same time. So each does that with
@@ -40,7 +40,7 @@ from podling.kube.client.transport import HttpRequest, HttpResponse, TransportEr
 
 log = logging.getLogger(__name__)
 
-PROBE: Final = HttpRequest("GET", "/readyz", headers={"Accept": "*/*"})
+PROBE: Final = HttpRequest("GET", "/livez", headers={"Accept": "*/*"})
 
 CONNECT_SHARE: Final = 0.8
 """Of the time for a request, what may be spent on its connection."""

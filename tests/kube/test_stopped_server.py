@@ -33,7 +33,7 @@ async def watch(request):
 
 async def main():
     application = web.Application()
-    application.router.add_get("/readyz", lambda request: web.Response(text="ok"))
+    application.router.add_get("/livez", lambda request: web.Response(text="ok"))
     application.router.add_post("/write", lambda request: web.Response(text="done"))
     application.router.add_get("/watch", watch)
     application.router.add_get("/never", lambda request: asyncio.sleep(60))

@@ -104,8 +104,9 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         try:
             await self._authorize(context, resource, request, "list")
             _check_version(options)
+            # A client that sets no limit never reads the continue token, so it gets everything.
             page: Page = await self._core.lists.page(
-                resource, request.namespace, options, bytes_max=PAGE_BYTES
+                resource, request.namespace, options, bytes_max=PAGE_BYTES if options.limit else 0
             )
         except (ApiError, StorageError) as error:
             await status_codes.abort(context, error)

@@ -8,13 +8,13 @@ from typing import Any
 import grpc
 import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
-from grpc_health.v1.health import aio as health
 from grpc_reflection.v1alpha import reflection
 
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.cluster_grpc import status_codes
+from podling.controlplane.apiserver.cluster_grpc.health import HealthService
 from podling.controlplane.apiserver.cluster_grpc.message_budget import MessageBudget
 from podling.controlplane.apiserver.cluster_grpc.objects import ObjectsService, user_of_peer
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
@@ -81,7 +81,7 @@ class GrpcServer:
         self._core = core
         self._report = report
         self.messages = MessageBudget(config.message_bytes_max, config.message_seconds)
-        self._health = health.HealthServicer()
+        self._health = HealthService(core.readiness, _services())
         self._server: grpc.aio.Server | None = None
         self.port = 0
         """The port it listens on, once started."""
@@ -109,14 +109,11 @@ class GrpcServer:
             ClusterService(self._report, self._user_of, self._config.podling_version), server
         )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
-        services = [service.full_name for service in _services()]
-        names = (*services, health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
+        names = (*_services(), health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
         reflection.enable_server_reflection((*names, reflection.SERVICE_NAME), server)
         self.port = _bind(server, self._config)
         await server.start()
         self._server = server
-        for name in ("", *services):
-            await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
 
     def _user_of(self, context: Any) -> User:
         user = user_of_peer(context)
@@ -125,7 +122,7 @@ class GrpcServer:
     async def stop(self) -> None:
         """Unready first; then calls under way have a moment to end."""
         if self._server is not None:
-            await self._health.enter_graceful_shutdown()
+            self._health.shut_down()
             await self._server.stop(STOP_GRACE)
             self._server = None
 
@@ -166,8 +163,8 @@ def _replica(report: ReplicaReport) -> cluster_pb2.Replica:
     )
 
 
-def _services() -> list[Any]:
-    return list(cluster_pb2.DESCRIPTOR.services_by_name.values())
+def _services() -> list[str]:
+    return [service.full_name for service in cluster_pb2.DESCRIPTOR.services_by_name.values()]
 
 
 def _bind(server: grpc.aio.Server, config: GrpcServerConfig) -> int:

@@ -19,12 +19,10 @@ TEXT = "text/plain; charset=utf-8"
 
 def answer(name: str, checks: Mapping[str, str], request: ApiRequest) -> ApiResponse:
     """`checks`: name -> why it fails; "" if it does not."""
-    query = request.query
-    given = parse_qs(request.raw_query).get("exclude") or [query.get("exclude", "")]
-    excluded = {one.strip() for each in given for one in each.split(",")} - {""}
+    excluded = excluded_checks(request)
     looked_at = {check: why for check, why in checks.items() if check not in excluded}
     failed = any(looked_at.values())
-    if not failed and "verbose" not in query:
+    if not failed and "verbose" not in request.query:
         return text("ok")
     lines = [_line(check, why, check in excluded) for check, why in checks.items()]
     if unknown := sorted(excluded - checks.keys()):
@@ -32,6 +30,12 @@ def answer(name: str, checks: Mapping[str, str], request: ApiRequest) -> ApiResp
         lines.append(f"warn: some health checks cannot be excluded: no matches for {listed}")
     verdict = f"{name} check {'failed' if failed else 'passed'}"
     return text("\n".join((*lines, verdict, "")), status=500 if failed else 200)
+
+
+def excluded_checks(request: ApiRequest) -> set[str]:
+    """The names in the request's `exclude` parameters."""
+    given = parse_qs(request.raw_query).get("exclude") or [request.query.get("exclude", "")]
+    return {one.strip() for each in given for one in each.split(",")} - {""}
 
 
 def answer_one(check: str, checks: Mapping[str, str]) -> ApiResponse:

@@ -2,7 +2,7 @@
 
 /             the paths that there are
 /livez        the process answers
-/readyz       it can serve: the cache is filled and it is not stopping (also /healthz)
+/readyz       it can serve: the store answers, the cache is filled, it is not stopping (or /healthz)
 /debug/state  what the process knows of itself, for administrators
 /version      what version of Kubernetes this is compatible with
 """
@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 import orjson
 
+from podling.controlplane.apiserver.readiness import STORE, Checks, Readiness
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.rest import health
@@ -23,8 +24,6 @@ VERSION_MAJOR, VERSION_MINOR = "1", "37"
 METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
 ALIVE: Mapping[str, str] = {"ping": ""}
 """What `/livez` checks: a server that answers need not be restarted."""
-#: Name -> why it fails; "" if it does not.
-Checks = Callable[[], Mapping[str, str]]
 
 
 async def _no_state() -> Mapping[str, object]:
@@ -51,13 +50,13 @@ class RestPaths:
     def __init__(
         self,
         documents: RestDocuments,
-        ready: Checks,
+        readiness: Readiness,
         metrics: Callable[[], bytes],
         store: StoreReports,
         podling_version: str,
     ) -> None:
         self._documents = documents
-        self._ready = ready
+        self._readiness = readiness
         self._metrics = metrics
         self._store = store
         self._version = version_info(podling_version)
@@ -71,7 +70,7 @@ class RestPaths:
                 paths = {"paths": self._all_paths()}
                 return ApiResponse(200, orjson.dumps(paths, option=orjson.OPT_INDENT_2))
             case "/livez" | "/healthz" | "/readyz":
-                checks = ALIVE if root == "/livez" else self._ready()
+                checks = ALIVE if root == "/livez" else await self._checks(check, request)
                 if check:
                     return health.answer_one(check, checks)
                 return health.answer(root.strip("/"), checks, request)
@@ -85,8 +84,13 @@ class RestPaths:
                 return ApiResponse(200, text, content_type=METRICS_TEXT)
         return await self._documents.answer(request, route)
 
+    async def _checks(self, only: str, request: ApiRequest) -> Checks:
+        """The store is read only if the answer depends on it."""
+        needs_store = only == STORE if only else STORE not in health.excluded_checks(request)
+        return await self._readiness.check() if needs_store else self._readiness.local()
+
     def _all_paths(self) -> list[str]:
-        checks = self._ready()
+        checks = self._readiness.local()
         health_paths = {
             "/livez": ALIVE,
             "/healthz": checks,

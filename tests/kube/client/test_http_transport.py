@@ -44,7 +44,7 @@ class Server:
         application = web.Application()
         application.router.add_route("*", "/echo", self._echo)
         application.router.add_get("/watch", self._watch)
-        application.router.add_get("/readyz", self._echo)
+        application.router.add_get("/livez", self._echo)
         return application
 
     def tell(self, piece: bytes) -> None:
@@ -298,7 +298,7 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 async def test_a_server_without_an_answer_to_a_probe_loses_its_idle_watches() -> None:
     async with serving("a") as a, serving("b") as b, talking(a, b) as transport:
         stream = await transport.stream(WATCH, timeout=15)
-        await until(lambda: "GET /readyz" in a.calls, "the silent server is asked")
+        await until(lambda: "GET /livez" in a.calls, "the silent server is asked")
         a.frozen.set()
         with pytest.raises(TransportError):
             async with asyncio.timeout(15):

@@ -21,6 +21,7 @@ from podling.controlplane.apiserver.cluster_grpc.server import (
 )
 from podling.controlplane.apiserver.cluster_grpc.status_codes import STATUS_METADATA
 from podling.controlplane.apiserver.rest.http_server import TlsFiles
+from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api
 from tests.controlplane.apiserver.server import HOST, Certificates
@@ -147,12 +148,25 @@ async def test_pages_of_a_list(admin: Client) -> None:
 async def test_a_page_ends_where_a_message_would_be_too_large(admin: Client) -> None:
     for name in ("a", "b", "c", "d"):
         await admin.create(config_map(name, {"k": "v" * 1_000_000}))
-    request = cluster_pb2.ListRequest(kind=CONFIG_MAP, namespace="default")
+    request = cluster_pb2.ListRequest(kind=CONFIG_MAP, namespace="default", limit=500)
     first = await admin.objects.List(request)
     assert len(first.objects) == 3
     request.continue_token = first.continue_token
     second = await admin.objects.List(request)
     assert (len(second.objects), second.continue_token) == (1, "")
+
+
+async def test_a_list_without_a_limit_is_complete_or_fails(admin: Client) -> None:
+    request = cluster_pb2.ListRequest(kind=CONFIG_MAP, namespace="default")
+    for name in ("a", "b", "c", "d"):
+        await admin.create(config_map(name, {"k": "v" * 1_000_000}))
+    whole = await admin.objects.List(request)
+    assert (len(whole.objects), whole.continue_token) == (4, "")
+
+    await admin.create(config_map("e", {"k": "v" * 1_000_000}))
+    with pytest.raises(grpc.aio.AioRpcError) as too_large:
+        await admin.objects.List(request)
+    assert too_large.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
 
 
 async def test_a_watch_sends_the_state_and_what_follows(admin: Client) -> None:
@@ -302,6 +316,30 @@ async def test_health_and_reflection_are_on(admin: Client) -> None:
     names = {service.name for service in listed.list_services_response.service}
     assert {"podling.cluster.v1.Objects", "podling.cluster.v1.Cluster"} <= names
     reflected.cancel()
+
+
+async def test_health_fails_while_the_store_has_no_quorum(api: Api, admin: Client) -> None:
+    health, statuses = health_pb2_grpc.HealthStub(admin.channel), health_pb2.HealthCheckResponse
+    request = health_pb2.HealthCheckRequest()
+    api.storage.fail_next(Unavailable("no leader"))
+    assert (await health.Check(request)).status == statuses.NOT_SERVING
+    assert (await health.Check(request)).status == statuses.SERVING
+    with pytest.raises(grpc.aio.AioRpcError) as unknown:
+        await health.Check(health_pb2.HealthCheckRequest(service="other"))
+    assert unknown.value.code() == grpc.StatusCode.NOT_FOUND
+
+
+async def test_a_health_watch_follows_the_quorum_and_ends_with_the_server(
+    api: Api, server: GrpcServer, admin: Client
+) -> None:
+    statuses = health_pb2.HealthCheckResponse
+    api.storage.fail_next(Unavailable("no leader"))
+    watch = health_pb2_grpc.HealthStub(admin.channel).Watch(health_pb2.HealthCheckRequest())
+    assert (await watch.read()).status == statuses.NOT_SERVING
+    assert (await watch.read()).status == statuses.SERVING
+    await server.stop()
+    assert (await watch.read()).status == statuses.NOT_SERVING
+    assert await watch.code() == grpc.StatusCode.OK
 
 
 async def test_a_revoked_certificate_loses_its_watch(certificates: Certificates) -> None:
