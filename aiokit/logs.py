@@ -6,11 +6,19 @@ The process's name stands in every line, so that the logs of a cluster can be me
 component is the module; the text says what happened to what, and the cause behind a colon.
 """
 
+import contextlib
+import itertools
 import logging
+import os
 import sys
 from collections.abc import Sequence
 from datetime import UTC, datetime
+from pathlib import Path
+from typing import TextIO
 
+FILE_BYTES = 10 * 1024 * 1024
+"""The size at which a log file is rotated."""
+OLDER_FILES = 2
 _HTTP_ERRORS = "aiohttp.http_exceptions"
 _GRPC = "grpc._cython.cygrpc"
 _LINE_BREAKS = str.maketrans({"\n": "\\n", "\r": "\\r"})
@@ -35,12 +43,56 @@ class LineFormatter(logging.Formatter):
         return text
 
 
-def configure(process: str, level: str = "INFO", outputs: Sequence[str] = ("stderr",)) -> None:
+class RotatingStandardError(logging.StreamHandler[TextIO]):
+    """Logs to standard error, which is the file `path`, and rotates that file.
+
+    Unlike `logging.handlers.RotatingFileHandler` it moves standard output and error along, so that
+    what libraries print there is rotated too.
+    """
+
+    def __init__(self, path: Path, limit: int = FILE_BYTES) -> None:
+        super().__init__(sys.stderr)
+        self._path = path
+        self._limit = limit
+
+    def emit(self, record: logging.LogRecord) -> None:
+        with contextlib.suppress(OSError):  # The record then goes to the file that is open.
+            if os.fstat(2).st_size >= self._limit:
+                self._rotate()
+        super().emit(record)
+
+    def handleError(self, record: logging.LogRecord) -> None:
+        """A full disk costs the record, and no traceback is added to what cannot be written."""
+        if not isinstance(sys.exception(), OSError):
+            super().handleError(record)
+
+    def _rotate(self) -> None:
+        names = [self._path, *(f"{self._path}.{n}" for n in range(1, OLDER_FILES + 1))]
+        with contextlib.suppress(FileNotFoundError):
+            # A process that shares the file may have rotated it already.
+            if os.path.samestat(os.fstat(2), self._path.stat()):
+                for newer, older in reversed(list(itertools.pairwise(names))):
+                    with contextlib.suppress(FileNotFoundError):
+                        os.replace(newer, older)
+        descriptor = os.open(self._path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        for target in (1, 2):
+            os.dup2(descriptor, target)
+        os.close(descriptor)
+
+
+def configure(
+    process: str,
+    level: str = "INFO",
+    outputs: Sequence[str] = ("stderr",),
+    *,
+    rotated: Path | None = None,
+) -> None:
     """Send all logging of this process to `outputs` as lines of `LineFormatter`.
 
-    An output is `stderr`, `stdout`, or the path of a file, which is added to. Raises OSError.
+    An output is `stderr`, `stdout`, or the path of a file, which is added to. `rotated` is the file
+    that standard error is redirected to, if it is to be rotated. Raises OSError.
     """
-    handlers = [_handler(output) for output in outputs]
+    handlers = [_handler(output, rotated) for output in outputs]
     for handler in handlers:
         handler.setFormatter(LineFormatter(process))
     root = logging.getLogger()
@@ -67,7 +119,7 @@ def _is_answerable(record: logging.LogRecord) -> bool:
     return (type(error).__module__, type(error).__name__) != (_GRPC, "ExecuteBatchError")
 
 
-def _handler(output: str) -> logging.Handler:
+def _handler(output: str, rotated: Path | None) -> logging.Handler:
     if output == "stderr":
-        return logging.StreamHandler(sys.stderr)
+        return RotatingStandardError(rotated) if rotated else logging.StreamHandler(sys.stderr)
     return logging.StreamHandler(sys.stdout) if output == "stdout" else logging.FileHandler(output)

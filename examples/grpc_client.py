@@ -4,22 +4,24 @@ python examples/grpc_client.py ~/.podling
 """
 
 import json
+import subprocess
 import sys
 from pathlib import Path
 
 import grpc
-import yaml
 
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.controlplane.clusterpb import cluster_pb2_grpc as rpc
 
 root = Path(sys.argv[1]).expanduser()
-replica = yaml.safe_load((root / "cluster.yaml").read_text())["replicas"][0]
+# This target stays good when a replica is lost: gRPC reconnects, and another one answers.
+status = [sys.executable, "-m", "podling", "--dir", root, "status", "--output", "json"]
+target = json.loads(subprocess.check_output(status))["grpc_target"]
 ca, key, certificate = (
     (root / "pki" / n).read_bytes() for n in ("ca.crt", "admin.key", "admin.crt")
 )
 credentials = grpc.ssl_channel_credentials(ca, key, certificate)
-with grpc.secure_channel(f"{replica['address']}:{replica['grpc_port']}", credentials) as channel:
+with grpc.secure_channel(target, credentials) as channel:
     print("leader:", rpc.ClusterStub(channel).Status(pb.StatusRequest()).leader, flush=True)
     pods = pb.Kind(api_version="v1", kind="Pod")
     request = pb.WatchRequest(kind=pods, namespace="default", timeout_seconds=30)

@@ -4,6 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
 
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.cluster import local_cluster, say
@@ -37,8 +38,10 @@ def backup(
 
     Without PATH, to `backups` in the cluster's folder. `podling up --restore FILE` reads it.
     """
-    cluster = cluster_file.load(layout.cluster_file)
+    context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
     path = path or layout.backups
+    if not every and context.get_parameter_source("keep") == ParameterSource.COMMANDLINE:
+        say("warning: --keep has no effect without --every")
     with locked(layout.busy("backup"), Deadline(LOCK_SECONDS, say), "another backup"):
         if scheduled:
             if planned := schedule.load(layout):

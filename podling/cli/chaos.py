@@ -31,12 +31,17 @@ def _command(verb: str, done: str, help_text: str) -> None:
     def act(layout: Layout, target: str, namespace: str) -> None:
         breaker = Chaos(local_cluster(layout), ids.system_rng())
         action: Callable[[str, str], str] = getattr(breaker, verb)
-        click.echo(f"{done} {action(target, namespace)}")
+        hit = action(target, namespace)
+        click.echo(f"{done} {hit}" if hit else f"nothing to {verb}: {target} is not paused")
 
 
-_command("kill", "killed", "Kill TARGET, as if its power were cut. It stays dead until `up`.")
+_command(
+    "kill",
+    "killed",
+    "Kill TARGET with SIGKILL. It stays down until `podling up`, unless the cluster is supervised.",
+)
 _command("pause", "paused", "Stop TARGET in its tracks: it lives, keeps its sockets, does nothing.")
-_command("resume", "resumed", "Let a paused TARGET go on.")
+_command("resume", "resumed", "Resume a paused TARGET; `leader` is the one that was paused.")
 _command("restart", "restarted", "Kill TARGET and start it again.")
 
 

@@ -94,6 +94,11 @@ def remove(layout: Layout, name: str) -> None:
     say(f"removing {name} from the store, and its Node")
     removed = Administration(layout, system_wall_clock, say).remove(name)
     click.echo(f"removed {name}, and revoked its certificates")
+    if removed.has_node:
+        say(
+            "what its local volumes held is gone: delete their PersistentVolumeClaims and the pods "
+            "that use them, so that those get new ones"
+        )
     if removed.has_replica:
         say(
             "its disk has the keys of the cluster: erase it. If it was stolen, replace them: "

@@ -36,13 +36,16 @@ def install(layout: Layout, unit: str) -> None:
     """Have systemd start this machine's part of the cluster at boot, and restart what ends.
 
     Root gets a system service, every other user a service of their own. What runs is restarted
-    once, pods too, so that it belongs to the service and no longer to your login.
+    once, pods too, so that it belongs to the service and no longer to your login. The service
+    keeps this shell's PATH, proxy variables, SSL_CERT_FILE and SSL_CERT_DIR.
     """
     cluster_file.load(layout.cluster_file)
+    layout.check_owner()
     user = os.geteuid() != 0
     path = supervision.unit_directory(user=user) / f"{unit}.service"
     _check_unit(layout, unit, path)
     path.parent.mkdir(parents=True, exist_ok=True)
+    supervision.save_private_environment(layout)
     path.write_text(supervision.unit(layout, user=user))
     click.echo(f"wrote {path}")
     if not SYSTEMD_RUNS.is_dir():
@@ -69,8 +72,7 @@ def _check_unit(layout: Layout, name: str, path: Path) -> None:
     if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
         raise click.ClickException(f"--unit takes letters, digits and dashes, not {name!r}")
     if path.exists():
-        found = re.search(r"^ConditionPathExists=(.*/cluster\.yaml)$", path.read_text(), re.M)
-        owner = Path(found[1].replace("%%", "%")) if found else path
+        owner = supervision.cluster_of(path) or path
         if owner.exists() and not owner.samefile(layout.cluster_file):
             raise click.ClickException(f"{path} is not this cluster's: choose another --unit")
 

@@ -7,6 +7,7 @@ shared listener. These commands are for other process supervisors.
 import os
 import signal
 import sys
+from pathlib import Path
 
 import click
 
@@ -15,7 +16,7 @@ from podling.cli.options import directory
 from podling.launcher import cluster_file
 from podling.launcher.cluster_file import shim_of, store_of
 from podling.launcher.errors import LauncherError
-from podling.launcher.forking import process_lock
+from podling.launcher.forking import process_lock, running_code
 from podling.launcher.forking.fork_server import redirect_output
 from podling.launcher.forking.processes import Processes
 from podling.launcher.layout import Layout
@@ -78,15 +79,16 @@ def _start_beside(layout: Layout, name: str) -> int:
     if pid == 0:
         os.setsid()
         redirect_output(layout, name)
-        os._exit(_run(layout, name))
+        os._exit(_run(layout, name, layout.log(name)))
     return pid
 
 
-def _run(layout: Layout, name: str) -> int:
+def _run(layout: Layout, name: str, log: Path | None = None) -> int:
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
     os.chdir(layout.root)
-    logs.configure(name)
+    logs.configure(name, rotated=log)
     lock = process_lock.hold(layout.lock(name))
+    running_code.record(layout, name, os.getpid())
     try:
         return Processes(layout, None).run(name)
     except LauncherError as error:

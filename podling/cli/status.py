@@ -1,4 +1,4 @@
-"""`podling status`: who runs, who leads."""
+"""`podling status`: which processes run, which replica leads, and what is wrong."""
 
 import dataclasses
 import json
@@ -6,41 +6,65 @@ from collections.abc import Sequence
 
 import click
 
+import podling
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory
-from podling.launcher import cluster_file
+from podling.launcher import cluster_file, health, strays
 from podling.launcher.backups import schedule
-from podling.launcher.cluster_file import HOLLOW_NODES
+from podling.launcher.cluster_file import HOLLOW_NODES, Cluster
 from podling.launcher.layout import Layout
 from podling.launcher.machines import diagnosis, roster
 from podling.launcher.machines.diagnosis import MachineState
 from podling.launcher.status import ClusterStatus, observe
 
+OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
+
 
 @click.command()
 @directory
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    show_default=True,
+    help="Output format.",
+)
+@click.option("--check", is_flag=True, help="Exit with status 1 if something is wrong.")
 @click.pass_obj
-def status(layout: Layout, output: str) -> None:
-    """Show this machine's replicas, nodes and processes; of several machines, what is wrong."""
+def status(layout: Layout, output: str, check: bool) -> None:
+    """Show the replicas, nodes and machines, and name what is wrong with its remedy."""
+    strays.check_none(layout)
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
-    content, text = seen.to_json(), _text(seen)
-    if cluster.machine is not None:
+    host = health.observe(layout, cluster)
+    problems = list(health.host_problems(host, seen.directory))
+    content, lines = seen.to_json(), [_text(seen), ""]
+    if cluster.machine is None:
+        problems += health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
+        if schedule.is_overdue(layout, system_wall_clock()):
+            problems.append(OVERDUE)
+        well = "nothing is wrong"
+    else:
         machines = diagnosis.observe(layout, cluster)
-        backup_makers = roster.load(layout).backup_makers
-        problems = list(diagnosis.problems(machines, system_wall_clock(), backup_makers))
-        content |= {"machines": list(map(dataclasses.asdict, machines)), "problems": problems}
-        replicas = sum(each.machine.has_replica for each in machines)
-        spare = replicas - 1 if cluster.etcd_servers else (replicas - 1) // 2
-        well = (
-            f"nothing is wrong; the API survives the loss of {spare} of its {replicas} machine(s)"
-        )
-        content["cluster_version"] = version = diagnosis.cluster_version(machines)
-        versions = [f"the cluster version is {version}"] if version else []
-        text = "\n".join([text, "", *_machines(machines), "", *versions, *(problems or [well])])
-    elif schedule.is_overdue(layout, system_wall_clock()):
-        text += "\n\nscheduled backups are overdue; see the log of the first replica's store"
+        makers, here = roster.load(layout).backup_makers, cluster.machine.name
+        if not host.lost_address:  # That explains all that the others seem to have.
+            problems += diagnosis.problems(machines, system_wall_clock(), makers, here)
+        version = diagnosis.cluster_version(machines)
+        content |= {"machines": list(map(dataclasses.asdict, machines)), "cluster_version": version}
+        lines += [*_machines(machines), ""]
+        lines += [f"the cluster version is {version}"] if version else []
+        well = _resilience(cluster, machines)
+    content |= {"version": podling.__version__, "problems": problems}
+    text = "\n".join([*lines, *health.notes(host), *(problems or [well])])
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
+    if check and problems:
+        raise click.exceptions.Exit(1)
+
+
+def _resilience(cluster: Cluster, machines: list[MachineState]) -> str:
+    replicas = sum(each.machine.has_replica for each in machines)
+    spare = replicas - 1 if cluster.etcd_servers else (replicas - 1) // 2
+    return f"nothing is wrong; the API survives the loss of {spare} of its {replicas} machine(s)"
 
 
 def _machines(states: list[MachineState]) -> list[str]:
@@ -75,7 +99,7 @@ def _text(seen: ClusterStatus) -> str:
     if hollow := seen.hollow_nodes:
         ready = f"{hollow.ready}/{hollow.count}"
         nodes.append((HOLLOW_NODES, ready, "-", str(hollow.pid or "-"), "-"))
-    title = f"cluster in {seen.directory}, API at {seen.api_url}"
+    title = f"cluster in {seen.directory}, API at {seen.api_url}, gRPC at {seen.grpc_target}"
     return "\n".join([title, "", *aligned(replicas), "", *aligned(nodes)])
 
 

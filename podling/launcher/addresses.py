@@ -83,6 +83,11 @@ def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
     return replace(_node(name, cluster.api_address), address=address, kubelet_port=KUBELET_PORT)
 
 
+def grpc_target(cluster: Cluster) -> str:
+    """Where gRPC clients on this machine reach a replica that runs."""
+    return f"{cluster.api_address}:{GRPC_PORT}"
+
+
 def listen(cluster: Cluster) -> socket.socket:
     """The API listener of a cluster that has its addresses already; raises AddressError."""
     listener = _try_listen(cluster.api_address, cluster.api_port)

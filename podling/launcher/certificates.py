@@ -71,12 +71,16 @@ class Authority:
 
     @classmethod
     def _self_signed(
-        cls, name: str, key: ec.EllipticCurvePrivateKey, clock: WallClock
+        cls,
+        name: str,
+        key: ec.EllipticCurvePrivateKey,
+        clock: WallClock,
+        lifetime: datetime.timedelta = LIFETIME,
     ) -> "Authority":
         subject = _name(Subject(name))
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         certificate = (
-            _builder(subject, subject, key.public_key(), clock, LIFETIME)
+            _builder(subject, subject, key.public_key(), clock, lifetime)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
             .add_extension(_usage(authority=True), critical=True)
             .add_extension(identifier, critical=False)
@@ -111,6 +115,22 @@ class Authority:
                 f"the certificate authority in {certificate.parent} is damaged ({error}): restore "
                 f"{certificate.name} and {key.name}, or {remedy}"
             ) from error
+
+    def renew_unless_valid(self, certificate: Path) -> str:
+        """Sign the CA's own certificate again if it is not valid now; returns why, or "".
+
+        Name and key stay the same, so every certificate that it has signed stays good.
+        """
+        reason = _out_of_date(self._certificate, self._clock())
+        if reason:
+            # Should it be the clock that is wrong now, the certificate must outlast its correction.
+            left = self._certificate.not_valid_after_utc.timestamp() - self._clock()
+            lifetime = max(LIFETIME, datetime.timedelta(seconds=left))
+            (name,) = self._certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
+            renewed = self._self_signed(str(name.value), self._key, self._clock, lifetime)
+            self._certificate = renewed._certificate
+            write_private(certificate, self.pem, durable=True)
+        return reason
 
     def save(self, certificate: Path, key: Path) -> None:
         write_private(key, _key_pem(self._key), durable=True)
@@ -190,10 +210,16 @@ class Authority:
         if missing := set(_alternative_names(subject)) - set(_named(found)):
             names = ", ".join(sorted(str(name.value) for name in missing))
             raise ValueError(f"it does not name {names}")
-        if found.not_valid_before_utc.timestamp() > self._clock():
-            raise ValueError(f"it begins on {found.not_valid_before_utc:%Y-%m-%d}")
-        if found.not_valid_after_utc.timestamp() <= self._clock():
-            raise ValueError(f"it ended on {found.not_valid_after_utc:%Y-%m-%d}")
+        if reason := _out_of_date(found, self._clock()):
+            raise ValueError(reason)
+
+
+def _out_of_date(certificate: x509.Certificate, now: float) -> str:
+    if certificate.not_valid_before_utc.timestamp() > now:
+        return f"it begins on {certificate.not_valid_before_utc:%Y-%m-%d}"
+    if certificate.not_valid_after_utc.timestamp() <= now:
+        return f"it ended on {certificate.not_valid_after_utc:%Y-%m-%d}"
+    return ""
 
 
 def signing_request(key: Path) -> str:

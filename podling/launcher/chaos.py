@@ -13,10 +13,13 @@ from typing import Any
 
 from podling.compat import old_names
 from podling.kube.kinds import POD
+from podling.launcher import outdated
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, member_of, shim_of, store_of
 from podling.launcher.errors import LauncherError
 from podling.launcher.local_cluster import LocalCluster
+from podling.launcher.machines import diagnosis
+from podling.launcher.private_files import write_private
 from podling.launcher.status import observe
 from podling.launcher.waiting import wait_for
 from podling.node.runtime.shim import leftovers, process_table
@@ -24,6 +27,7 @@ from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateE
 
 DEAD_SECONDS = 20.0
 ASK_SECONDS = 5.0
+ROLES = ("leader", "follower")
 
 
 class ChaosError(LauncherError):
@@ -70,16 +74,33 @@ class Chaos:
         return hit.description
 
     def pause(self, target: str, namespace: str = "default") -> str:
-        """SIGSTOP: alive, holding its sockets, and doing nothing."""
+        """SIGSTOP: the processes stay alive and keep their sockets, but do nothing."""
         hit = self._running(target, namespace)
-        self._signal(hit, signal.SIGSTOP)
+        if target in ROLES:
+            # A paused replica soon loses its role, and `resume` has to find it by that.
+            write_private(self._layout.paused(hit.processes[0]), target)
+        pids = self._signal(hit, signal.SIGSTOP)
+        wait_for(
+            lambda: not any(_state(pid) in ("R", "S") for pid in pids),
+            DEAD_SECONDS,
+            lambda: f"{hit.description} to stop",
+        )
         return hit.description
 
     def resume(self, target: str, namespace: str = "default") -> str:
-        """SIGCONT: what was paused goes on. By role, only a replica that answers can be found."""
-        hit = self._running(target, namespace)
-        self._signal(hit, signal.SIGCONT)
-        return hit.description
+        """SIGCONT; returns "" if the target was not paused.
+
+        `leader` and `follower` mean the replicas that were paused in that role, or by name.
+        """
+        hits = self._paused_as(target) if target in ROLES else [self._running(target, namespace)]
+        resumed = []
+        for hit in hits:
+            if any(_state(pid) in ("T", "t") for pid in self._pids(hit)):
+                resumed.append(hit.description)
+            self._signal(hit, signal.SIGCONT)
+            for name in hit.processes:
+                self._layout.paused(name).unlink(missing_ok=True)
+        return ", ".join(resumed)
 
     def restart(self, target: str, namespace: str = "default") -> str:
         """Kill, and start again; a pod's containers are started again by their kubelet."""
@@ -105,8 +126,10 @@ class Chaos:
 
     def _resolve(self, target: str, namespace: str) -> Target:
         cluster = self._cluster.load()
-        if target in ("leader", "follower"):
-            return self._by_role(target)
+        if target.startswith(("pod/", "node-")):
+            self._check_pods_can_be_found(cluster)
+        if target in ROLES:
+            return self._by_role(cluster, target)
         if target in {replica.name for replica in cluster.replicas}:
             return _replica(target, target)
         if target in {node.name for node in cluster.nodes}:
@@ -121,12 +144,26 @@ class Chaos:
             f"no target {target!r}; there are: leader, follower, {', '.join(known)}, pod/NAME"
         )
 
-    def _by_role(self, role: str) -> Target:
+    def _check_pods_can_be_found(self, cluster: Cluster) -> None:
+        if (old := outdated.find(self._layout, cluster)).restarts_pods:
+            raise ChaosError(
+                f"the nodes still run Podling {old.version}, whose pods this version cannot find, "
+                "so nothing was done; restart them with: podling up"
+            )
+
+    def _elsewhere(self, cluster: Cluster) -> str:
+        """Where the leader is, if another machine has it."""
+        for state in diagnosis.observe(self._layout, cluster) if cluster.machine else ():
+            if state.report and state.report.store == "leader":
+                return f"the leader is on the machine {state.machine.name}; run this command there"
+        return "there is no leader now; see: podling status"
+
+    def _by_role(self, cluster: Cluster, role: str) -> Target:
         seen = observe(self._layout)
         leader = seen.leader
         if role == "leader":
             if leader is None:
-                raise ChaosError("there is no leader on this machine now; see: podling status")
+                raise ChaosError(self._elsewhere(cluster))
             return _replica(f"{leader} (leader)", leader)
         followers = [replica.name for replica in seen.replicas if replica.role == "follower"]
         if not followers:
@@ -154,28 +191,46 @@ class Chaos:
             raise ChaosError(f"pod {namespace}/{name} is on {node}: run this on its machine")
         return Target(f"pod {namespace}/{name} on {node}", node=node, containers=containers)
 
-    def _signal(self, hit: Target, number: signal.Signals) -> None:
-        for name in hit.processes:
-            _send(self._cluster.pid(name), number)
-        if hit.node:
-            self._signal_pods(hit, number)
+    def _paused_as(self, role: str) -> list[Target]:
+        roles = {}
+        for replica in self._cluster.load().replicas:
+            if any(map(self._cluster.is_paused, (replica.name, store_of(replica.name)))):
+                note = self._layout.paused(replica.name)
+                roles[replica.name] = note.read_text() if note.exists() else ""
+        if role in roles.values():
+            return [_replica(f"{n} (paused as {role})", n) for n in roles if roles[n] == role]
+        return [_replica(name, name) for name in roles if not roles[name]]
 
-    def _signal_pods(self, hit: Target, number: signal.Signals) -> None:
+    def _signal(self, hit: Target, number: signal.Signals) -> list[int]:
+        """Returns the processes that got it; raises ChaosError if there is none."""
+        reached = [pid for pid in self._pids(hit) if _send(pid, number)]
+        if not reached:
+            raise ChaosError(
+                f"no process of {hit.description} was found, so nothing was done; see: "
+                "podling status"
+            )
+        return reached
+
+    def _pids(self, hit: Target) -> list[int]:
+        """In the order in which they are signaled."""
+        own = [pid for name in hit.processes if (pid := self._cluster.pid(name))]
+        return own + (self._pod_pids(hit) if hit.node else [])
+
+    def _pod_pids(self, hit: Target) -> list[int]:
         try:
             identity = ProcessFiles(self._layout.shim_state(hit.node)).load_identity()
         except StateError as error:
             raise ChaosError(f"its pods cannot be found: {error}") from error
         if identity is None:
-            return
+            return []
         markers = {f"{identity.marker}/{container}" for container in hit.containers}
         belongs: Callable[[str], bool] = (
             markers.__contains__
             if markers
             else lambda marker: marker.startswith(f"{identity.marker}/")
         )
-        for process in process_table.all_processes():
-            if belongs(process_table.environment_value(process.pid, MARKER)):
-                _send(process.pid, number)
+        pids = (process.pid for process in process_table.all_processes())
+        return [pid for pid in pids if belongs(process_table.environment_value(pid, MARKER))]
 
 
 def _replica(description: str, name: str) -> Target:
@@ -190,12 +245,18 @@ def _container_ids(pod: Any) -> Iterable[str]:
             yield status["containerID"].partition("://")[2]
 
 
-def _send(pid: int | None, number: signal.Signals) -> None:
-    if pid is not None:
-        try:
-            os.kill(pid, number)
-        except ProcessLookupError:
-            return
+def _send(pid: int, number: signal.Signals) -> bool:
+    try:
+        os.kill(pid, number)
+    except ProcessLookupError:
+        return False
+    return True
+
+
+def _state(pid: int) -> str:
+    """The letter of proc(5); "" if the process has gone."""
+    found = process_table.stat(pid)
+    return found.state if found else ""
 
 
 old_names.restore(__name__)

@@ -47,6 +47,11 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
     """
     if cluster.replicas:
         signer = authority(layout, cluster, clock)
+        if reason := signer.renew_unless_valid(layout.certificate("ca")):
+            say(
+                f"renewed the CA certificate, because by this machine's clock {reason}. "
+                f"Copies of {layout.kubeconfig} need to be made again"
+            )
         for name, subject in _identities(cluster):
             certificate = layout.certificate(name)
             if reason := signer.issue_unless_good(subject, certificate, layout.key(name)):
@@ -98,8 +103,14 @@ def replica_files(layout: Layout) -> dict[str, str]:
 
 def _check_unexpired(certificate: Path, clock: WallClock) -> None:
     try:
-        if certificates.validity(certificate)[1] <= clock():
-            raise ValueError("it has expired")
+        begins, ends = certificates.validity(certificate)
+        if begins > clock():
+            raise CredentialsError(
+                f"{certificate} is not valid yet: this machine's clock is behind. Set it, and "
+                "run `podling up` again"
+            )
+        if ends <= clock():
+            raise ValueError("it has expired by this machine's clock")
     except (OSError, ValueError) as error:
         raise CredentialsError(
             f"{certificate} cannot be used ({error}): remove this machine from the cluster, run "

@@ -10,8 +10,9 @@ pki/NAME.crt, pki/NAME.key   one certificate for each identity
 pki/sa.key                   signs the tokens of service accounts
 data/NAME/                   a replica's log and snapshots; a node's pods and their state
 data/volumes/DRIVER/         the volumes that claims are bound to
-logs/NAME.log                what each process says
+logs/NAME.log                what each process says; older parts are NAME.log.1 and NAME.log.2
 run/NAME.lock                held by the running process, holds its pid
+run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
 run/NAME.busy                held by who writes a file that several write
 run/*.sock                   sockets between processes of this machine
@@ -19,6 +20,9 @@ run/*.sock                   sockets between processes of this machine
 
 import contextlib
 import os
+import pwd
+import shlex
+import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -30,8 +34,19 @@ SOCKET_PATH_MAX = 107
 """Bytes of a Unix socket's path (unix(7): sun_path holds 108 with its final zero)."""
 PROCESS_NAME_MAX = 24
 FOLDERS = ("pki", "data", "logs", "run")
+LAUNCHER = "launcher"
+"""The `busy` lock of whoever starts or stops processes."""
 ADMIN = "admin"
 """The administrator's identity."""
+OWN_FILES = (
+    "cluster.yaml",
+    "kubeconfig",
+    "run/*.lock",
+    "logs/*.log",
+    "data/*/wal/*",
+    "data/*/shim/*",
+)
+"""Files that only the cluster's own processes write, never its pods."""
 ETCD_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
 """In `pki`, each if the etcd of `--etcd-servers` needs it."""
 OPEN_FILES = "/proc/self/fd"
@@ -68,6 +83,11 @@ class Layout:
     def service(self) -> Path:
         """The command that starts the service of `podling install`."""
         return self.root / "service"
+
+    @property
+    def service_environment(self) -> Path:
+        """Variables of that service which hold passwords."""
+        return self.root / "service.env"
 
     @property
     def backups(self) -> Path:
@@ -109,6 +129,13 @@ class Layout:
 
     def lock(self, name: str) -> Path:
         return self.root / "run" / f"{name}.lock"
+
+    def version(self, name: str) -> Path:
+        return self.root / "run" / f"{name}.version"
+
+    def paused(self, name: str) -> Path:
+        """Holds the role in which `podling chaos pause` found that replica."""
+        return self.root / "run" / f"{name}.paused"
 
     def ready(self, name: str) -> Path:
         return self.root / "run" / f"{name}.ready"
@@ -152,12 +179,14 @@ class Layout:
         """Whether a replica or a node has left some; volumes do not count."""
         return any(each != self.volumes for each in (self.root / "data").iterdir())
 
-    def create(self) -> None:
-        """Make the folders, readable by their owner only; raises DirectoryError."""
+    def create(self, *, any_owner: bool = False) -> None:
+        """Make the directories, readable by their owner only; raises DirectoryError."""
         if self.root.exists() and not self.root.is_dir():
             raise DirectoryError(f"{self.root} is a file; a cluster needs a folder of its own")
         try:
             self._check_no_foreign_files()
+            if not any_owner:
+                self.check_owner()
             for folder in (self.root, *(self.root / name for name in FOLDERS)):
                 folder.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _check_usable(folder)
@@ -169,6 +198,33 @@ class Layout:
                 f"the path {self.root} is too long for a socket; use another --dir"
             )
 
+    def check_owner(self) -> None:
+        """Raise DirectoryError if the cluster, or a part of it, belongs to another user.
+
+        Root could run such a cluster, but would leave files that its owner cannot use.
+        """
+        if not self.cluster_file.exists():
+            return
+        files = (path for name in OWN_FILES for path in self.root.glob(name))
+        foreign = next((path for path in files if _owner(path) not in (None, os.geteuid())), None)
+        if foreign is None or _owner(foreign) == self._owner_of_new_files():
+            return
+        owner, me = _user_name(_owner(foreign) or 0), _user_name(os.geteuid())
+        what = "the cluster" if foreign == self.cluster_file else f"{foreign.name} of the cluster"
+        raise DirectoryError(
+            f"{what} in {self.root} belongs to the user {owner}, and you are {me}. Run podling as "
+            f"{owner}, use another --dir, or stop the cluster as {owner} and take it over with: "
+            f"sudo chown -R {me} {shlex.quote(str(self.root))}"
+        )
+
+    def _owner_of_new_files(self) -> int:
+        """Some network file systems give all files the same owner, whoever makes them."""
+        try:
+            with tempfile.TemporaryFile(dir=self.root) as file:
+                return os.fstat(file.fileno()).st_uid
+        except OSError:
+            return os.geteuid()
+
     def _check_no_foreign_files(self) -> None:
         """`down --purge` removes these folders, and a user's project may have the same names."""
         is_store = (self.image_store / ".fetching").exists()
@@ -176,20 +232,39 @@ class Layout:
         found = (path for name in names for path in self.root.glob(f"{name}/*"))
         # Another `up` or `down` may be at work, so the file is looked for before and after.
         with contextlib.suppress(FileNotFoundError):
-            path = next((path for path in found if path != self.volumes), None)
+            path = next((path for path in found if not self._may_remain(path)), None)
             if path and not self._is_cluster() and os.path.lexists(path):
                 raise DirectoryError(
                     f"{self.root} has files that are not a cluster's, such as {path}: "
                     "use another --dir"
                 )
 
+    def _may_remain(self, path: Path) -> bool:
+        """What `--keep-volumes` leaves, and what `rm -rf` does because volumes are mounted there."""
+        is_node = path.match("data/node-*") and path.is_dir()
+        return path == self.volumes or (is_node and os.listdir(path) in ([], ["kubelet"]))
+
     def _is_cluster(self) -> bool:
         """Also one that is half made, half purged, or copied without `run` and `logs`."""
         return (
             all((self.root / name).is_dir() for name in FOLDERS)
-            or self.busy("launcher").exists()
+            or self.busy(LAUNCHER).exists()
             or (self.cluster_file.exists() and self.certificate("ca").exists())
         )
+
+
+def _owner(path: Path) -> int | None:
+    try:
+        return path.lstat().st_uid
+    except FileNotFoundError:
+        return None
+
+
+def _user_name(uid: int) -> str:
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return str(uid)
 
 
 def _check_usable(folder: Path) -> None:

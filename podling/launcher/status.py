@@ -1,6 +1,6 @@
 """What a cluster on this machine looks like right now, for `podling status` and chaos.
 
-Each replica is asked at its own address, all at once, because a paused one never answers.
+Each replica is asked at its own address, all at once, because one that hangs never answers.
 """
 
 import dataclasses
@@ -10,7 +10,7 @@ from typing import Any
 
 from podling.compat import old_names
 from podling.kube.objects import conditions, meta
-from podling.launcher import cluster_file, hollow_nodes
+from podling.launcher import addresses, cluster_file, hollow_nodes
 from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import (
     Cluster,
@@ -22,8 +22,10 @@ from podling.launcher.cluster_file import (
 from podling.launcher.forking import process_lock
 from podling.launcher.hollow_nodes import HollowNodesState
 from podling.launcher.layout import Layout
+from podling.node.runtime.shim import process_table
 
-ASK_SECONDS = 1.0
+ASK_SECONDS = 3.0
+"""Longer than a replica takes to find that it has no quorum."""
 STATE_PATH = "/debug/state"
 """Served by every API server to administrators."""
 
@@ -38,7 +40,11 @@ class ReplicaState:
     applied_index: int | None
     pid: int | None
     """Of the API server's process, which schedules and controls as well."""
-    store_pid: int | None
+    store_pid: int | None = None
+    serves: bool = False
+    """Whether it passes `/readyz`, which takes a quorum."""
+    error: str = ""
+    """Why it runs and does not serve."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,9 +64,14 @@ class ClusterStatus:
     replicas: tuple[ReplicaState, ...]
     nodes: tuple[NodeState, ...]
     hollow_nodes: HollowNodesState | None = None
+    grpc_target: str = ""
+    """Where gRPC clients on this machine reach a replica that runs."""
 
     def to_json(self) -> dict[str, Any]:
-        return dataclasses.asdict(self)
+        content = dataclasses.asdict(self)
+        for node in content["nodes"]:
+            node["launcher_pid"] = node["shim_pid"]  # Its name in the first release.
+        return content
 
     @property
     def leader(self) -> str | None:
@@ -79,7 +90,15 @@ def observe(layout: Layout) -> ClusterStatus:
         replicas = tuple(future.result() for future in asked)
     nodes = tuple(_node(layout, node, ready) for node in cluster.nodes)
     hollow = hollow_nodes.observe(layout, cluster)
-    return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow)
+    grpc_target = addresses.grpc_target(cluster)
+    return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow, grpc_target)
+
+
+def is_paused(layout: Layout, name: str) -> bool:
+    """Whether the process was stopped by SIGSTOP."""
+    pid = _pid(layout, name)
+    found = None if pid is None else process_table.stat(pid)
+    return found is not None and found.state == "T"
 
 
 def _pid(layout: Layout, name: str) -> int | None:
@@ -91,15 +110,22 @@ def _replica(layout: Layout, probe: ApiProbe, replica: ReplicaEntry) -> ReplicaS
     pids = (_pid(layout, replica.name), _pid(layout, store_of(replica.name)))
     if pids[0] is None:
         return ReplicaState(replica.name, "down", None, None, None, *pids)
+    state = ReplicaState(replica.name, "silent", None, None, None, *pids)
+    if is_paused(layout, replica.name):
+        return dataclasses.replace(state, error="it is paused")
     try:
-        answer = probe.get_json(replica.address, replica.api_port, STATE_PATH, ASK_SECONDS)
-    except ProbeError:
-        return ReplicaState(replica.name, "silent", None, None, None, *pids)
-    state = answer.get("replica")
-    if state is None:
-        return ReplicaState(replica.name, "on etcd", None, None, None, *pids)
-    numbers = (state["term"], state["commit_index"], state["applied_index"])
-    return ReplicaState(replica.name, state["role"], *numbers, *pids)
+        with probe.session(ASK_SECONDS) as session:
+            raft = session.get_json(replica.address, replica.api_port, STATE_PATH).get("replica")
+            if raft is None:
+                state = dataclasses.replace(state, role="on etcd")
+            else:
+                numbers = (raft["term"], raft["commit_index"], raft["applied_index"])
+                state = ReplicaState(replica.name, raft["role"], *numbers, *pids)
+            session.get(replica.address, replica.api_port, "/readyz")
+    except ProbeError as error:
+        failed = [line[3:] for line in error.message.splitlines() if line.startswith("[-]")]
+        return dataclasses.replace(state, error=", ".join(failed) or error.message)
+    return dataclasses.replace(state, serves=True)
 
 
 def readiness(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, str]:

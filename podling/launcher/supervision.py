@@ -4,7 +4,9 @@ The supervisor only notices that a process is missing. `podling up` starts it, i
 own: with whatever version is installed by then, and inside the unit's cgroup.
 """
 
+import contextlib
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -14,11 +16,18 @@ from pathlib import Path
 from podling.launcher import cluster_file
 from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.layout import Layout
+from podling.launcher.private_files import write_private
 
 NAME = "supervisor"
 INTERVAL, INTERVAL_MAX = 1.0, 30.0
 """Seconds between two looks; doubled while `up` fails."""
 UP_SECONDS = 20
+
+KEPT_VARIABLES = (
+    "PATH", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy",
+    "SSL_CERT_FILE", "SSL_CERT_DIR",
+)  # fmt: skip
+"""A service inherits nothing from the shell; these decide how registries and issuers are reached."""
 
 UNIT = """\
 # Written by `podling install`.
@@ -31,7 +40,7 @@ ConditionPathExists={cluster_file}
 [Service]
 ExecStart={podling} supervise
 ExecStop={podling} down
-Environment={path}
+{environment}
 Restart=on-failure
 RestartSec=2
 # Pods get cgroups below this one, and one that runs out of memory ends only itself.
@@ -81,7 +90,7 @@ def stop_service(layout: Layout) -> None:
 
 
 def _control(layout: Layout, verb: str) -> bool:
-    if not layout.service.exists():
+    if not layout.service.exists() or misplaced_service(layout):
         return False
     *systemctl, _, name = shlex.split(layout.service.read_text())
     return not subprocess.call([*systemctl, verb, name])
@@ -89,12 +98,63 @@ def _control(layout: Layout, verb: str) -> bool:
 
 def unit(layout: Layout, *, user: bool) -> str:
     """The text of a systemd service; `user`: for a user's own service manager."""
+    private = _private_variables()
+    environment = [
+        f"Environment={_quoted(f'{name}={value}')}"
+        for name, value in _kept_variables().items()
+        if name not in private
+    ]
+    if private:
+        environment.append(f"EnvironmentFile={str(layout.service_environment).replace('%', '%%')}")
     return UNIT.format(
         podling=" ".join(_quoted(word).replace("$", "$$") for word in command(layout)),
         cluster_file=str(layout.cluster_file).replace("%", "%%"),
-        path=_quoted(f"PATH={os.environ.get('PATH', os.defpath)}"),
+        environment="\n".join(environment),
         target="default.target" if user else "multi-user.target",
     )
+
+
+def save_private_environment(layout: Layout) -> None:
+    """Write the variables that `unit` leaves out, because everyone can read a unit."""
+    lines = [
+        '{}="{}"\n'.format(name, re.sub(r'([\\"$`])', r"\\\1", value))
+        for name, value in _private_variables().items()
+    ]
+    if lines:
+        write_private(layout.service_environment, "".join(lines), durable=True)
+    else:
+        layout.service_environment.unlink(missing_ok=True)
+
+
+def _kept_variables() -> dict[str, str]:
+    given = {"PATH": os.defpath} | dict(os.environ)
+    kept = {name: given[name] for name in KEPT_VARIABLES if given.get(name)}
+    if "SSL_CERT_FILE" in kept:  # The service has another working directory.
+        kept["SSL_CERT_FILE"] = os.path.abspath(kept["SSL_CERT_FILE"])
+    return kept
+
+
+def _private_variables() -> dict[str, str]:
+    """Proxy URLs that hold a password."""
+    kept = _kept_variables().items()
+    return {name: value for name, value in kept if name.lower().endswith("proxy") and "@" in value}
+
+
+def cluster_of(unit_file: Path) -> Path | None:
+    """The `cluster.yaml` of the cluster that a unit starts; None if it is not one of ours."""
+    found = re.search(r"^ConditionPathExists=(.*/cluster\.yaml)$", unit_file.read_text(), re.M)
+    return Path(found[1].replace("%%", "%")) if found else None
+
+
+def misplaced_service(layout: Layout) -> Path | None:
+    """The unit of `podling install`, if the cluster's directory was moved or copied since."""
+    with contextlib.suppress(OSError):
+        *systemctl, _, name = shlex.split(layout.service.read_text())
+        path = unit_directory(user="--user" in systemctl) / name
+        other = cluster_of(path)
+        if other and not (other.exists() and other.parent.samefile(layout.root)):
+            return None if other == layout.cluster_file else path
+    return None
 
 
 def unit_directory(*, user: bool) -> Path:
@@ -106,4 +166,8 @@ def unit_directory(*, user: bool) -> Path:
 
 def _quoted(word: str) -> str:
     """systemd.syntax(7)."""
-    return '"' + word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%") + '"'
+    return (
+        '"'
+        + word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%").replace("\n", "\\n")
+        + '"'
+    )

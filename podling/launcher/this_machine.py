@@ -16,13 +16,11 @@ from podling.launcher import addresses, cluster_file, credentials
 from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient
-from podling.launcher.layout import Layout
+from podling.launcher.layout import LAUNCHER, Layout
 from podling.launcher.private_files import locked
 from podling.launcher.waiting import wait_for
 from podling.node.kubelet.volumes import node_mounts
 
-BUSY = "launcher"
-"""The lock of `up` and `down`: held while processes are started or stopped."""
 STOP_SECONDS = 30.0
 
 
@@ -49,7 +47,7 @@ class ThisMachine:
         await asyncio.to_thread(self._delete, name)
 
     def _create(self) -> str:
-        with locked(self._layout.busy(BUSY)):
+        with locked(self._layout.busy(LAUNCHER)):
             cluster = cluster_file.load(self._layout.cluster_file)
             entry = addresses.another_node(cluster)
             grown = dataclasses.replace(cluster, nodes=(*cluster.nodes, entry))
@@ -61,7 +59,7 @@ class ThisMachine:
         return entry.name
 
     def _delete(self, name: str) -> None:
-        with locked(self._layout.busy(BUSY)):
+        with locked(self._layout.busy(LAUNCHER)):
             cluster = cluster_file.load(self._layout.cluster_file)
             for process in (name, shim_of(name)):
                 self._stop(process)

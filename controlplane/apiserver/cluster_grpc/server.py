@@ -69,6 +69,8 @@ class GrpcServerConfig:
     message_seconds: float = 10.0
     """How long a call's message may take to come."""
     handshake_seconds: float = GRPC_HANDSHAKE_SECONDS
+    shared_address: str = ""
+    """A further `host:port` on which all replicas of a machine listen (SO_REUSEPORT)."""
 
 
 class GrpcServer:
@@ -96,7 +98,7 @@ class GrpcServer:
                 ("grpc.max_concurrent_streams", STREAMS_MAX),
                 # What is compressed may be a thousand times as large in memory.
                 ("grpc.compression_enabled_algorithms_bitset", 1),
-                ("grpc.so_reuseport", 0),
+                ("grpc.so_reuseport", int(bool(self._config.shared_address))),
                 ("grpc.server_handshake_timeout_ms", int(self._config.handshake_seconds * 1000)),
                 # A client that watches may want to know whether this server still lives.
                 ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
@@ -111,7 +113,9 @@ class GrpcServer:
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
         names = (*_services(), health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
         reflection.enable_server_reflection((*names, reflection.SERVICE_NAME), server)
-        self.port = _bind(server, self._config)
+        self.port = _bind(server, self._config.address, self._config.tls)
+        if self._config.shared_address:
+            _bind(server, self._config.shared_address, self._config.tls)
         await server.start()
         self._server = server
 
@@ -167,16 +171,16 @@ def _services() -> list[str]:
     return [service.full_name for service in cluster_pb2.DESCRIPTOR.services_by_name.values()]
 
 
-def _bind(server: grpc.aio.Server, config: GrpcServerConfig) -> int:
+def _bind(server: grpc.aio.Server, address: str, tls: TlsFiles | None) -> int:
     try:
-        if config.tls is None:
-            return server.add_insecure_port(config.address)
-        key, certificate = Path(config.tls.key), Path(config.tls.certificate)
+        if tls is None:
+            return server.add_insecure_port(address)
+        key, certificate = Path(tls.key), Path(tls.certificate)
         credentials = grpc.ssl_server_credentials(
             [(key.read_bytes(), certificate.read_bytes())],
-            root_certificates=Path(config.tls.client_ca).read_bytes(),
+            root_certificates=Path(tls.client_ca).read_bytes(),
             require_client_auth=True,
         )
-        return server.add_secure_port(config.address, credentials)
+        return server.add_secure_port(address, credentials)
     except RuntimeError as error:
-        raise OSError(f"cannot listen on {config.address}: {error}") from error
+        raise OSError(f"cannot listen on {address}: {error}") from error

@@ -1,5 +1,6 @@
 """A backup is one tar.gz, which holds all secrets of the cluster:
 
+    version        the number of this format; the first backups of format 1 lack it
     snapshot       the store at one revision, as `etcdctl snapshot save` writes it
     cluster.yaml   settings and address ranges, which the stored objects refer to
     images.yaml    names that are mapped to commands, if there are any
@@ -32,7 +33,7 @@ from podling.controlplane.store.offline import restore as store_restore
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.launcher import cluster_file, cluster_spec
+from podling.launcher import cluster_file, cluster_spec, outdated
 from podling.launcher.backups import inheritance, schedule
 from podling.launcher.backups.schedule import Schedule
 from podling.launcher.cluster_file import Cluster, store_of
@@ -46,12 +47,14 @@ from podling.launcher.private_files import replacing, write_private
 from podling.launcher.store import snapshot_download
 from podling.launcher.waiting import reported
 
+FORMAT = 1
+VERSION = "version"
 SNAPSHOT = "snapshot"
 SETTINGS = "cluster.yaml"
 KEYS = ("pki/ca.crt", "pki/ca.key", "pki/sa.key")
 OPTIONAL = ("images.yaml",)
 SCHEDULE = "backups.json"
-MEMBERS = (SNAPSHOT, SETTINGS, SCHEDULE, *KEYS, *OPTIONAL)
+MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, *KEYS, *OPTIONAL)
 SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
 """So that no client has seen a later resourceVersion (etcd, "Disaster recovery")."""
@@ -72,6 +75,12 @@ def save(
     check_administers(layout, cluster)
     if cluster.etcd_servers:
         raise BackupError(f"the cluster is in an etcd: back up that, and {layout.pki}")
+    old = outdated.find(layout, cluster).restart
+    if any(each.name in old and store_of(each.name) not in old for each in cluster.replicas):
+        raise BackupError(
+            "the cluster still runs an older version of Podling, which cannot make backups: "
+            "restart it with `podling up`, or stop it with `podling down`, and try again"
+        )
     with _scratch(layout) as scratch:
         with reported(lambda: "a snapshot of the store, which needs a quorum", say):
             _snapshot(layout, cluster, scratch / SNAPSHOT)
@@ -80,6 +89,8 @@ def save(
             replacing(path, durable=True) as file,
             tarfile.open(None, "w:gz", file, compresslevel=3) as archive,
         ):
+            write_private(scratch / VERSION, f"{FORMAT}\n")
+            archive.add(scratch / VERSION, VERSION)
             archive.add(scratch / SNAPSHOT, SNAPSHOT)
             for name in (SETTINGS, *KEYS, *OPTIONAL):
                 if name not in OPTIONAL or (layout.root / name).exists():
@@ -172,6 +183,12 @@ def _extract(path: Path, folder: Path) -> None:
             stream.seek(0, os.SEEK_END)  # the checksum is there
     except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError) as error:
         raise BackupError(f"{path} is damaged, or not from `podling backup`: {error}") from None
+    version = (folder / VERSION).read_bytes().strip() if (folder / VERSION).exists() else b"1"
+    if not version.isdigit() or int(version) > FORMAT:
+        raise BackupError(
+            f"{path} has format {version[:20].decode(errors='replace')}, and this version of "
+            f"Podling reads formats up to {FORMAT}: restore it with the version that made it"
+        )
     if missing := [name for name in (SNAPSHOT, SETTINGS, *KEYS) if not (folder / name).exists()]:
         raise BackupError(f"{path} is not from `podling backup`: it has no {missing[0]}")
 

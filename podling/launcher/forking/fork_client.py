@@ -13,6 +13,8 @@ from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
 
 NAME = "forkserver"
+PROTOCOL = 2
+"""`fork_server.PROTOCOL`; the command line does not import that module."""
 MODULE = "podling.launcher.forking"
 READ_ONLY = ("-I", "-m", "podling.node.runtime.shim.read_only_python")
 """It forks shims, whose executable containers must not be able to change."""
@@ -65,6 +67,11 @@ class ForkClient:
         """Have it answer; a connection alone would prove little, the kernel accepts it."""
         self._request({"op": "ping"}, PING_TIMEOUT)
 
+    def restarting(self) -> list[str]:
+        """The processes that have crashed and will be started again."""
+        answer, _ = self._request({"op": "ping"}, PING_TIMEOUT)
+        return list(answer.get("restarting", ()))
+
     def answers(self) -> bool:
         """Whether it is there."""
         try:
@@ -76,6 +83,8 @@ class ForkClient:
     def _request(
         self, request: dict[str, Any], timeout: float = TIMEOUT
     ) -> tuple[dict[str, Any], list[int]]:
+        if request["op"] != "ping":  # Every version must be able to find any other.
+            request = request | {"protocol": PROTOCOL}
         try:
             with socket.socket(socket.AF_UNIX) as connection, self._layout.reach(NAME) as path:
                 connection.settimeout(timeout)

@@ -5,7 +5,8 @@ has the figures). It holds the shared API listener, so that a killed replica cos
 connection nothing: the others accept from the same queue. When none is left, clients are refused.
 
 It never starts an event loop, a thread or a gRPC channel, because none of them survives a fork. It
-restarts nothing on its own: what was killed stays dead until a client requests its start.
+restarts a process that crashed (`restarts`); one that was killed stays down until a client requests
+its start.
 
 Protocol: one request a connection, a line of JSON each way; `listen` answers with a descriptor,
 of which the fork server keeps a copy for the next client, until all its clients have sent
@@ -16,9 +17,11 @@ of which the fork server keeps a copy for the next client, until all its clients
     {"op": "release", "address": "127.23.0.9", "port": 80} {}
     {"op": "credentials"}                                 {"messages": ["..."]}
     {"op": "keep-warm", "address": "..."}                 {}  see `warm_server`
-    {"op": "ping"}                                        {}
+    {"op": "ping"}                                        {"protocol": 2, "restarting": ["node-1"]}
     {"op": "exit"}                                        {}
     anything that fails                                   {"error": "...", "errno": 13}
+
+A request may name the `protocol` of its client; a later one than `PROTOCOL` is refused.
 """
 
 import contextlib
@@ -37,15 +40,19 @@ from typing import Any, Protocol
 from setproctitle import setproctitle
 
 from podling.aiokit import logs
+from podling.aiokit.clock import Stopwatch, system_stopwatch
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.launcher.errors import LauncherError
-from podling.launcher.forking import process_lock
+from podling.launcher.forking import process_lock, running_code
 from podling.launcher.forking.lent_listeners import ApiListener, LentListeners
-from podling.launcher.layout import Layout
+from podling.launcher.forking.restarts import Restarts
+from podling.launcher.layout import LAUNCHER, Layout
+from podling.launcher.private_files import try_lock
 
 log = logging.getLogger(__name__)
 
 NAME = "forkserver"
+PROTOCOL = 2
 REQUEST_MAX = 64 * 1024
 REQUEST_SECONDS = 5.0
 BACKLOG = 1024
@@ -63,6 +70,9 @@ class Processes(Protocol):
 
     def ended(self, name: str) -> None:
         """In the fork server: the process has ended."""
+
+    def prerequisites(self, name: str) -> Collection[str] | None:
+        """The processes that must run before this one is restarted; None if it was removed."""
 
     def load_first(self) -> None:
         """Import what the processes need that are started first."""
@@ -84,6 +94,7 @@ class ForkServer:
         processes: Processes,
         api_servers: Collection[str],
         tether: int | None = None,
+        clock: Stopwatch = system_stopwatch,
     ) -> None:
         """`api_servers`: who of the processes inherits `listener`; `tether`: see `serve`."""
         self._layout = layout
@@ -95,6 +106,8 @@ class ForkServer:
         self._children: dict[int, str] = {}
         self._adopted: dict[int, tuple[str, process_lock.Holder]] = {}
         """By pidfd: what another fork server forked, or a person started."""
+        self._clock = clock
+        self._restarts = Restarts()
         self._exit = False
 
     def serve(self) -> bool:
@@ -120,7 +133,7 @@ class ForkServer:
             for descriptor in (*self._adopted, *([] if self._tether is None else [self._tether])):
                 selector.register(descriptor, selectors.EVENT_READ)
             while not self._exit:
-                for key, _ in selector.select():
+                for key, _ in selector.select(self._restarts.timeout(self._clock())):
                     if key.fileobj is server:
                         self._accept(server)
                     elif key.fileobj == wake_read:
@@ -131,6 +144,8 @@ class ForkServer:
                     else:
                         return self._cut()
                 self._reap()
+                for name in self._restarts.due(self._clock()):
+                    self._restart(name)
         path.unlink(missing_ok=True)
         return False
 
@@ -171,6 +186,7 @@ class ForkServer:
             connection.settimeout(REQUEST_SECONDS)
             try:
                 request = json.loads(_read_line(connection))
+                _check_protocol(request)
                 if request["op"] == "credentials":
                     self._ensure_credentials(connection)
                     return
@@ -178,7 +194,7 @@ class ForkServer:
             except OSError as error:
                 answer = {"error": error.strerror or str(error), "errno": error.errno}
                 descriptor = None
-            except (ValueError, KeyError, TypeError) as error:
+            except (LauncherError, ValueError, KeyError, TypeError, AttributeError) as error:
                 answer, descriptor = {"error": str(error)}, None
             data = json.dumps(answer).encode() + b"\n"
             with contextlib.suppress(OSError):  # the client has gone
@@ -192,7 +208,7 @@ class ForkServer:
             case "start":
                 return {"pid": self._start(str(request["name"]))}, None
             case "ping":
-                return {}, None
+                return {"protocol": PROTOCOL, "restarting": self._restarts.pending}, None
             case "listen":
                 address, port = str(request["address"]), int(request["port"])
                 return {}, self._lent.lend(address, port, client).fileno()
@@ -234,6 +250,29 @@ class ForkServer:
             finally:
                 os._exit(0)
 
+    def _restart(self, name: str) -> None:
+        """Start a process that crashed, unless `up` or `down` is at work or it would be useless."""
+        now = self._clock()
+        try:
+            needed = self._processes.prerequisites(name)
+            if needed is None or self._runs(name):
+                self._restarts.cancel(name)
+                return
+            ready = all(self._runs(n) and not self._restarts.is_settling(n, now) for n in needed)
+            lock = try_lock(self._layout.busy(LAUNCHER)) if ready and not self._exit else None
+            if lock is None:
+                self._restarts.postpone(name, now)
+                return
+            with lock:
+                log.warning("restarting %s, which crashed", name)
+                self._start(name)
+        except (LauncherError, OSError, ValueError) as error:
+            log.error("cannot restart %s: %s", name, error)
+            self._restarts.failed(name, now)
+
+    def _runs(self, name: str) -> bool:
+        return process_lock.holder(self._layout.lock(name)) is not None
+
     def _start(self, name: str) -> int:
         self._processes.load(name)
         try:
@@ -243,12 +282,15 @@ class ForkServer:
             raise ValueError(str(error)) from None
         listener = self._api_listener.fileno() if name in self._api_servers else None
         try:
+            process_lock.reserve(lock)
             if listener is not None:
                 self._api_listener.set_open(True)  # before the child accepts from it
             pid = os.fork()
             if pid == 0:
                 self._become(name, lock, listener)
             self._children[pid] = name
+            self._restarts.started(name, self._clock())
+            running_code.record(self._layout, name, pid)
             process_lock.name_holder(lock, process_lock.Holder(pid, listener))
         finally:
             os.close(lock)  # the child has it
@@ -264,14 +306,15 @@ class ForkServer:
             redirect_output(self._layout, name)
             _close_all_but(lock, *([] if listener is None else [listener]))
             setproctitle(f"podling: {name} ({self._layout.root})")
-            logs.configure(name)
+            logs.configure(name, rotated=self._layout.log(name))
             code = self._processes.run(name)
         except BaseException as error:  # the last frame of this process
             actionable = isinstance(error, LauncherError)  # its text says all there is to know
             log.critical("%s ends: %s", name, error, exc_info=None if actionable else error)
         finally:
-            logging.shutdown()
-            sys.stderr.flush()
+            with contextlib.suppress(OSError):  # The disk may be full.
+                logging.shutdown()
+                sys.stderr.flush()
             os._exit(code)
 
     def _reap(self) -> None:
@@ -284,7 +327,10 @@ class ForkServer:
                 return
             name = self._children.pop(pid, None)
             if name is not None:
-                log.info("%s (pid %d) ended: %s", name, pid, os.waitstatus_to_exitcode(status))
+                code = os.waitstatus_to_exitcode(status)
+                log.info("%s (pid %d) ended: %s", name, pid, code)
+                if name not in self._children.values():  # Its successor may run already.
+                    self._restarts.ended(name, code, self._clock())
                 self._ended(pid, name)
 
     def _ended(self, pid: int, name: str) -> None:
@@ -295,6 +341,14 @@ class ForkServer:
     def _is_api_served(self) -> bool:
         return any(name in self._api_servers for name in self._children.values()) or any(
             holder.listener is not None for _, holder in self._adopted.values()
+        )
+
+
+def _check_protocol(request: dict[str, Any]) -> None:
+    if request.get("protocol", 1) > PROTOCOL:
+        raise ValueError(
+            f"the fork server runs an older version of Podling (protocol {PROTOCOL}, not "
+            f"{request['protocol']}); restart it with: podling up"
         )
 
 

@@ -48,6 +48,11 @@ def take(path: Path) -> int:
     return descriptor
 
 
+def reserve(descriptor: int) -> None:
+    """Make room for `name_holder` before there is a process; raises OSError on a full disk."""
+    os.pwrite(descriptor, b" ", 0)
+
+
 def name_holder(descriptor: int, holder: Holder) -> None:
     """Say in a lock that was taken which process has it."""
     os.pwrite(descriptor, json.dumps(asdict(holder)).encode(), 0)

@@ -14,7 +14,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
 from podling.launcher import cluster_file, cluster_network, credentials, preloading
 from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
-from podling.launcher.forking import fork_server, process_lock, warm_server
+from podling.launcher.forking import fork_server, process_lock, running_code, warm_server
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
 from podling.launcher.layout import Layout
@@ -52,6 +52,13 @@ class Processes:
         program = _program(self._cluster(), name)
         with preloading.without_system_authorities():
             return cast(Program, preloading.preload(f"{PROGRAMS}.{program}"))
+
+    def prerequisites(self, name: str) -> list[str] | None:
+        """A replica is of no use without its store, nor a kubelet without its shim."""
+        names = self._cluster().process_names
+        if name not in names:
+            return None
+        return [each for each in (name + STORE_SUFFIX, name + SHIM_SUFFIX) if each in names]
 
     def load_first(self) -> None:
         self.load(self._cluster().process_names[0])
@@ -109,7 +116,8 @@ def serve(root: Path, descriptors: Descriptors) -> int:
     layout = Layout.at(root)
     os.chdir(layout.root)
     fork_server.redirect_output(layout, fork_server.NAME)
-    logs.configure(fork_server.NAME)
+    logs.configure(fork_server.NAME, rotated=layout.log(fork_server.NAME))
+    running_code.record(layout, fork_server.NAME, os.getpid())
     setproctitle(f"podling: {fork_server.NAME} ({layout.root})")
     # gRPC would look for other threads at every fork, and say so; there are none.
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"

@@ -56,9 +56,12 @@ def _report(probe: ApiProbe, machine: Machine) -> Report | None:
 
 
 def problems(
-    states: list[MachineState], now: float, backup_makers: Collection[str] = ()
+    states: list[MachineState], now: float, backup_makers: Collection[str] = (), here: str = ""
 ) -> Iterator[str]:
-    """What is wrong, each with what to do about it; `backup_makers` is the roster's. Pure."""
+    """What is wrong, each with its remedy. Pure.
+
+    `backup_makers` is the roster's; `here` is the name of the machine that asks.
+    """
     reports = {each.machine.name: each.report for each in states if each.report}
     served = any(report.serving for report in reports.values())
     if not served:
@@ -67,6 +70,9 @@ def problems(
         yield "if they are lost for good: `podling down` and `podling backup` here, then restore it"
     for state in states:
         name, report = state.machine.name, state.report
+        if report is None and name == here:
+            yield f"the agent of this machine ({name}) does not answer; start it with: podling up"
+            continue
         if report is None:
             yield (
                 f"{name} does not answer from here: run `podling up` there, or if it is lost: "
@@ -74,7 +80,8 @@ def problems(
             )
             continue
         if report.stopped:
-            yield f"{', '.join(report.stopped)} stopped on {name}: run `podling up` there"
+            stopped = ", ".join(report.stopped)
+            yield f"{stopped} stopped on {name}: run `podling up` there, and follow its advice"
         elif served:
             yield from _out_of_service(state, report)
         yield from _neglected(name, report, now)

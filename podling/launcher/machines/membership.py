@@ -67,6 +67,33 @@ def listening(machine: Machine, *, store: bool) -> Iterator[None]:
         yield
 
 
+def lost_address(cluster: Cluster) -> str:
+    """If this machine no longer has the address that it advertises, say so with the remedy."""
+    if cluster.machine is None:
+        return ""
+    try:
+        with socket.socket() as probe:
+            probe.bind((cluster.machine.address, 0))
+    except OSError as error:
+        if error.errno == errno.EADDRNOTAVAIL:
+            return (
+                f"this machine no longer has the address {cluster.machine.address}, by which the "
+                f"cluster knows it. Give it that address again. {how_to_move(cluster.machine)}"
+            )
+    return ""
+
+
+def how_to_move(me: MachineEntry) -> str:
+    """The steps that give a machine another address."""
+    return (
+        "To move to another address: if other machines have a quorum, run "
+        f"`podling machine remove {me.name}` on one of them, then "
+        "`podling down --purge --keep-volumes` and `podling join` here; otherwise run "
+        "`podling down`, `podling backup FILE`, `podling down --purge --keep-volumes` and "
+        f"`podling up --advertise ADDRESS --name {me.name} --restore FILE`"
+    )
+
+
 def on_machine(cluster: Cluster, machine: Machine, *, joined: bool) -> Cluster:
     """The settings of `cluster` with the processes of `machine`."""
     return dataclasses.replace(

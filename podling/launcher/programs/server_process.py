@@ -50,7 +50,7 @@ from podling.kube.control.informer import InformerFactory
 from podling.kube.control.leader_election import LeaderElectionConfig, LeaderElector
 from podling.kube.control.standby_informers import StandbyInformers
 from podling.kube.encoding.protobuf_encoder import has_message
-from podling.launcher import credentials
+from podling.launcher import addresses, credentials
 from podling.launcher.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.launcher.forking import process_lock
 from podling.launcher.layout import Layout
@@ -197,6 +197,8 @@ def _grpc_server(
         address=f"{entry.address}:{entry.grpc_port}",
         tls=_tls_files(layout, entry),
         podling_version=__version__,
+        # On a machine among several, its agent listens there and forwards.
+        shared_address="" if cluster.machine else addresses.grpc_target(cluster),
     )
     return GrpcServer(config, server.core, report)
 

@@ -48,17 +48,32 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
     """Run the store called `name` until shutdown. Raises LostData."""
     replica = cluster.replica(name.removesuffix(STORE_SUFFIX))
     if cluster.established:
-        _check_log(layout.data(replica.name))
+        _check_log(layout.data(replica.name), cluster)
     return components.run_process(_serve(layout, cluster, replica))
 
 
-def _check_log(data: Path) -> None:
+def _check_log(data: Path, cluster: Cluster) -> None:
     """A replica that has forgotten what it acknowledged could have others forget it, too."""
-    if not any((data / "wal").glob("*.wal")):
-        raise LostData(
-            f"the log in {data / 'wal'} is gone. Started without it, this replica could undo what "
-            f"it acknowledged: restore {data} from a copy, or start over with: podling down --purge"
+    if any((data / "wal").glob("*.wal")):
+        return
+    # An older copy of the log is no remedy among several replicas: it forgets writes just the same.
+    if cluster.machine is not None:
+        remedy = (
+            f"Run `podling machine remove {cluster.machine.name}` on another machine with a "
+            "replica, then `podling down --purge --keep-volumes` and `podling join` here. If there "
+            "is no other replica, restore a backup"
         )
+    elif len(cluster.replicas) > 1:
+        remedy = (
+            "Save the data of the other replicas with `podling backup FILE`, then restore it: "
+            "podling down --purge --keep-volumes && podling up --restore FILE"
+        )
+    else:
+        remedy = f"Either restore {data} from a copy, or start over with: podling down --purge"
+    raise LostData(
+        f"the log in {data / 'wal'} is gone, and without it this replica could undo writes that it "
+        f"has acknowledged. {remedy}"
+    )
 
 
 async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int:

@@ -6,6 +6,8 @@ The client numbers its calls, and the answers carry the same numbers. `length` i
 payload. A call is answered by any number of PARTs and one RESULT or ERROR. A watch has a connection
 of its own, so that a slow reader holds up nothing else; it gets PARTs until that is closed.
 
+The first call is HELLO with the client's `VERSION`. The store refuses any other than its own.
+
     client  7 LIST   [b"/registry/pods/", b"/registry/pods0", 0, 0]
     store   7 PART   [keys and values, ...]
     store   7 PART   [keys and values, ...]
@@ -32,6 +34,8 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 from podling.controlplane.store.store import StoreStatus
 
+VERSION = 1
+"""Raised with every change that the other side would misread."""
 HEADER = struct.Struct("<IIB")
 PART_BYTES = 512 * 1024
 """About as many bytes of keys and values are encoded, sent and decoded between two turns of an
@@ -54,6 +58,7 @@ class Kind(IntEnum):
 
     REQUEST_PROGRESS = 16
     """For the connection's watch."""
+    HELLO = 17
 
     PART = 32
     RESULT = 33
@@ -93,6 +98,7 @@ ARGUMENTS: dict[int, Any] = {
     Kind.METRICS: tuple[()],
     Kind.PUT_ALL: tuple[list[Put]],
     Kind.REQUEST_PROGRESS: tuple[()],
+    Kind.HELLO: tuple[int],
 }
 """Those of the method, in its order."""
 

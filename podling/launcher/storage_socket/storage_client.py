@@ -169,9 +169,10 @@ class StorageClient:
         while True:
             with suppress(FileNotFoundError, ConnectionError):
                 await loop.create_unix_connection(lambda: self._calls, self._path)
-                self._listens.set()
-                return
+                break
             await asyncio.sleep(self._backoff.next())
+        await self._calls.call(Kind.HELLO, (messages.VERSION,))
+        self._listens.set()
 
     def _lost(self) -> None:
         if not self._stopped:

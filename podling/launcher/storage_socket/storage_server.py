@@ -144,6 +144,8 @@ class Connection(asyncio.Protocol):
                 await storage.compact(*arguments)
             case Kind.STATUS:
                 return self._service.status()
+            case Kind.HELLO:
+                _check_version(*arguments)
             case Kind.METRICS:
                 return self._service.metrics()
         return None
@@ -170,6 +172,14 @@ class Connection(asyncio.Protocol):
         self._writer.write(call, Kind.PART, messages.encode(part))
         await asyncio.sleep(0)
         await self._writable.wait()
+
+
+def _check_version(version: int) -> None:
+    if version != messages.VERSION:
+        raise StorageError(
+            f"the store speaks version {messages.VERSION} of its protocol, not {version}: it runs "
+            "another version of Podling. Restart both with: podling up"
+        )
 
 
 def split(kvs: Sequence[KeyValue]) -> Iterator[Sequence[KeyValue]]:

@@ -1,7 +1,6 @@
 """Which replicas there are, and which of them serve.
 
-One request finds out both: a linearizable read of the roster. `/readyz` would not do, as a replica
-that is cut off from its quorum still passes it.
+One request finds out both: a linearizable read of the roster, which fails without a quorum.
 """
 
 import asyncio

@@ -1,0 +1,64 @@
+"""Which version of Podling each running process has loaded; an upgrade replaces only the files.
+
+`run/NAME.version` holds `PID VERSION SHIM_PROTOCOL`. It is apart from the lock file, because
+earlier releases cannot read a lock file that has further keys.
+"""
+
+import contextlib
+import os
+import re
+from dataclasses import dataclass
+
+import podling
+from podling.launcher.forking import process_lock
+from podling.launcher.layout import Layout
+from podling.node.runtime.shim import protocol
+
+RECORD_BYTES = 128
+"""The file is overwritten in place, which works on a full disk too."""
+
+
+@dataclass(frozen=True, slots=True)
+class Code:
+    """A version of Podling, and the protocol in which its kubelets and shims talk."""
+
+    version: str
+    shim_protocol: int
+
+    def is_newer_than(self, other: "Code") -> bool:
+        return _numbers(self.version) > _numbers(other.version)
+
+
+UNRECORDED = Code("0.1.0", 7)
+"""Of the releases before 0.2, which wrote no such file."""
+
+
+def installed() -> Code:
+    """The code of this process."""
+    return Code(podling.__version__, protocol.VERSION)
+
+
+def record(layout: Layout, name: str, pid: int) -> None:
+    """Note that the process `name` runs the same code as this one."""
+    code = installed()
+    text = f"{pid} {code.version} {code.shim_protocol}".ljust(RECORD_BYTES)
+    with contextlib.suppress(OSError):  # At worst it counts as old, and `up` restarts it.
+        descriptor = os.open(layout.version(name), os.O_WRONLY | os.O_CREAT, 0o600)
+        with open(descriptor, "w") as file:
+            file.write(text)
+
+
+def of(layout: Layout, name: str) -> Code | None:
+    """What the process `name` runs; None if it does not run."""
+    holder = process_lock.holder(layout.lock(name))
+    if holder is None:
+        return None
+    with contextlib.suppress(OSError, ValueError):
+        pid, version, shim_protocol = layout.version(name).read_text().split()
+        if int(pid) == holder.pid:
+            return Code(version, int(shim_protocol))
+    return UNRECORDED
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(part) for part in re.findall(r"\d+", version.partition("+")[0])]

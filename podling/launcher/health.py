@@ -1,0 +1,125 @@
+"""What is wrong with the cluster on this machine, and the remedy, for `podling status`."""
+
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from podling.launcher import outdated, supervision
+from podling.launcher.cluster_file import Cluster, member_of
+from podling.launcher.forking import fork_client, process_lock
+from podling.launcher.layout import Layout
+from podling.launcher.machines import membership
+from podling.launcher.outdated import Outdated
+from podling.launcher.status import ClusterStatus, is_paused
+
+DISK_FREE_MIN = 200 * 1024 * 1024
+"""Bytes; below this the kubelets evict pods too."""
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """The state of this machine's processes and of what they depend on."""
+
+    stopped: tuple[str, ...] = ()
+    """Processes that do not run, and that nothing is about to start."""
+    restarting: tuple[str, ...] = ()
+    paused: tuple[str, ...] = ()
+    outdated: Outdated = Outdated()  # noqa: RUF009 - it is frozen
+    disk_free: int = DISK_FREE_MIN
+    lost_address: str = ""
+    """The explanation, if the machine no longer has the address that it advertises."""
+    misplaced_service: str = ""
+    """The systemd unit, if it starts the cluster of another directory."""
+
+
+def observe(layout: Layout, cluster: Cluster) -> Host:
+    """Look at the processes, the disk and the network interfaces."""
+    names = (*cluster.process_names, fork_client.NAME)
+    stopped = [name for name in names if process_lock.holder(layout.lock(name)) is None]
+    try:
+        restarting = fork_client.ForkClient(layout).restarting()
+    except fork_client.ForkServerError:
+        restarting = []
+    # A replica whose store was killed waits for `up`, just as its store does.
+    waiting = {member_of(name) for name in stopped if name not in restarting}
+    restarting = [name for name in restarting if member_of(name) not in waiting]
+    return Host(
+        stopped=tuple(name for name in stopped if name not in restarting),
+        restarting=tuple(restarting),
+        paused=tuple(name for name in names if is_paused(layout, name)),
+        outdated=outdated.find(layout, cluster),
+        disk_free=shutil.disk_usage(layout.root).free,
+        lost_address=membership.lost_address(cluster),
+        misplaced_service=str(supervision.misplaced_service(layout) or ""),
+    )
+
+
+def host_problems(host: Host, directory: str) -> Iterator[str]:
+    """Problems that any machine can have, alone or among others. Pure."""
+    if host.lost_address:
+        yield host.lost_address
+    if host.outdated:
+        yield (
+            f"old code is running: the processes have Podling {host.outdated.version}, and a "
+            "later version is installed. Restart them with: podling up"
+        )
+    if host.disk_free < DISK_FREE_MIN:
+        yield (
+            f"the disk of {directory} is full or nearly so ({host.disk_free >> 20} MiB are free). "
+            "Free some space; processes that crashed then come back by themselves"
+        )
+    for name in host.restarting:
+        yield f"{name} crashed and is being restarted; the cause is in {directory}/logs/{name}.log"
+    for member in dict.fromkeys(map(member_of, host.paused)):
+        remedy = "kill -CONT" if member == fork_client.NAME else f"podling chaos resume {member}"
+        yield f"{member} is paused; let it continue with: {remedy}"
+    if host.misplaced_service:
+        yield (
+            f"{host.misplaced_service} starts the cluster of another directory, so this one does "
+            "not start at boot; run: podling install"
+        )
+
+
+def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> Iterator[str]:
+    """Problems of a cluster that is on this machine alone. Pure."""
+    running = [each for each in (*seen.replicas, *seen.nodes) if each.pid]
+    if not running and not host.restarting:
+        yield "the cluster is down; start it with: podling up"
+        return
+    serving = [replica for replica in seen.replicas if replica.serves]
+    if not serving:
+        yield _no_api(len(seen.replicas), has_stores=has_stores)
+    # With old code, what seems stopped may be a process that its version does not have.
+    if host.stopped and not host.outdated:
+        yield _stopped(host.stopped)
+    explained = set(map(member_of, (*host.stopped, *host.restarting, *host.paused)))
+    for replica in seen.replicas:
+        if replica.name not in explained and replica.error and (serving or not explained):
+            logs = f"{seen.directory}/logs/{replica.name}*.log"
+            yield f"{replica.name} does not serve: {replica.error}; see {logs}"
+    for node in seen.nodes:
+        if serving and node.name not in explained and node.ready != "True":
+            yield f"{node.name} is not Ready; see: podling kubectl describe node {node.name}"
+
+
+def notes(host: Host) -> Iterator[str]:
+    """What is worth knowing, but needs no action. Pure."""
+    if host.outdated.newer:
+        yield f"the cluster runs Podling {host.outdated.newer}, which is later than this command"
+    if host.outdated.kept_shims and not host.outdated:
+        yield (
+            "the shims still run an earlier version, so that their pods keep running; "
+            "`podling down` and `podling up` replace them"
+        )
+
+
+def _no_api(replicas: int, *, has_stores: bool) -> str:
+    if not has_stores:
+        return "the API is unavailable: no replica runs and reaches an etcd with a quorum"
+    return f"the API is unavailable: there is no quorum, which takes {replicas // 2 + 1} replica(s)"
+
+
+def _stopped(names: tuple[str, ...]) -> str:
+    if names == (fork_client.NAME,):
+        return "the fork server is not running, so crashes are not repaired; run: podling up"
+    return f"not running: {', '.join(names)}; start what is missing with: podling up"

@@ -1,0 +1,52 @@
+"""Finds the processes that still run an earlier version than the installed one."""
+
+from dataclasses import dataclass
+
+from podling.launcher.cluster_file import SHIM_SUFFIX, Cluster
+from podling.launcher.forking import fork_client, running_code
+from podling.launcher.layout import Layout
+
+FIRST_SHIM_SUFFIX = "-launcher"
+"""What the first release called a node's shim."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outdated:
+    """True if there is something to restart."""
+
+    version: str = ""
+    """What those processes run."""
+    restart: tuple[str, ...] = ()
+    """The processes that must be restarted."""
+    kept_shims: tuple[str, ...] = ()
+    """Old shims that today's kubelet can talk to. They stay, so that their pods keep running."""
+    newer: str = ""
+    """Set if a process runs this later version; then nothing is restarted."""
+
+    def __bool__(self) -> bool:
+        return bool(self.restart)
+
+    @property
+    def restarts_pods(self) -> bool:
+        return any(name.endswith((SHIM_SUFFIX, FIRST_SHIM_SUFFIX)) for name in self.restart)
+
+
+def find(layout: Layout, cluster: Cluster) -> Outdated:
+    """Compare what runs with what is installed."""
+    installed = running_code.installed()
+    first_shims = [node.name + FIRST_SHIM_SUFFIX for node in cluster.nodes]
+    version, restart, kept = "", [], []
+    # A fork server that does not answer yet has not recorded its version either.
+    fork_server = [fork_client.NAME] if fork_client.ForkClient(layout).answers() else []
+    for name in (*first_shims, *cluster.process_names, *fork_server):
+        code = running_code.of(layout, name)
+        if code is None or code == installed:
+            continue
+        if code.is_newer_than(installed):
+            return Outdated(newer=code.version)
+        if name.endswith(SHIM_SUFFIX) and code.shim_protocol == installed.shim_protocol:
+            kept.append(name)
+        else:
+            version = code.version
+            restart.append(name)
+    return Outdated(version, tuple(restart), tuple(kept))

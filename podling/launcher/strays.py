@@ -1,0 +1,91 @@
+"""Finds the processes of a cluster whose directory was removed, and their lock files with it."""
+
+import contextlib
+import os
+import re
+import signal
+from dataclasses import dataclass
+from pathlib import Path
+
+from podling.aiokit.pidfds import pidfd_open
+from podling.launcher.errors import LauncherError
+from podling.launcher.layout import Layout
+from podling.node.runtime.shim import process_table
+
+TITLE = re.compile(rb"podling: (\S+) \(")
+"""How the fork server names itself and its children."""
+TERM_SECONDS, KILL_SECONDS = 10.0, 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class Stray:
+    """A process of the cluster that no lock file names."""
+
+    name: str
+    process: process_table.Stat
+
+    def __str__(self) -> str:
+        return f"{self.name} (pid {self.process.pid})"
+
+
+def find(layout: Layout) -> list[Stray]:
+    """This user's processes that were started in the cluster's directory and have lost their lock.
+
+    They are recognized by their title and their working directory.
+    """
+    found = []
+    root = os.path.realpath(layout.root)
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError):  # It has ended, or is another user's.
+            if _runs_in(pid, root) and (title := TITLE.match(_read(pid, "cmdline"))):
+                name, process = title[1].decode(), process_table.stat(pid)
+                if process and _has_lost(pid, layout.lock(name).name):
+                    found.append(Stray(name, process))
+    return found
+
+
+def check_none(layout: Layout) -> None:
+    """Raise LauncherError if there are any."""
+    if found := find(layout):
+        raise LauncherError(
+            f"files of the cluster in {layout.root} were removed while it was running, and "
+            f"{', '.join(map(str, found))} still run without them. End them with: podling down"
+        )
+
+
+def end(found: list[Stray]) -> None:
+    """SIGTERM, so that shims end their pods; then SIGKILL, also for what they have started."""
+    below = [process_table.descendants(each.process.pid) for each in found]
+    children = [stat for pids in below for pid in pids if (stat := process_table.stat(pid))]
+    ending = []
+    for stray in found:
+        with contextlib.suppress(ProcessLookupError):
+            ending.append(pidfd_open(stray.process.pid))
+            os.kill(stray.process.pid, signal.SIGTERM)
+            os.kill(stray.process.pid, signal.SIGCONT)
+    process_table.wait_ended(ending, TERM_SECONDS)
+    victims = [*(each.process for each in found), *children]
+    process_table.wait_ended(process_table.kill_all(victims), KILL_SECONDS)
+
+
+def _runs_in(pid: int, root: str) -> bool:
+    directory = os.readlink(f"/proc/{pid}/cwd")
+    if directory == f"{root} (deleted)":
+        # The same path may be another machine's, if this one runs containers.
+        return os.readlink(f"/proc/{pid}/ns/pid") == os.readlink("/proc/self/ns/pid")
+    return directory == root and os.path.samefile(f"/proc/{pid}/cwd", root)
+
+
+def _has_lost(pid: int, lock: str) -> bool:
+    """Whether the process has that lock file open although it was deleted."""
+    if os.stat(f"/proc/{pid}").st_uid != os.geteuid():
+        return False
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            if os.readlink(f"/proc/{pid}/fd/{descriptor}").endswith(f"/run/{lock} (deleted)"):
+                return True
+    return False
+
+
+def _read(pid: int, file: str) -> bytes:
+    return Path(f"/proc/{pid}/{file}").read_bytes()

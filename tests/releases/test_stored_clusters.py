@@ -1,0 +1,66 @@
+"""A cluster directory or backup that a release wrote opens, whole, with today's code."""
+
+import json
+import subprocess
+
+import pytest
+
+from tests.e2e.conftest import podling
+from tests.e2e.waiting import eventually
+from tests.releases import RELEASES, record, surface
+
+__all__ = ["podling"]
+pytestmark = pytest.mark.e2e
+BACKUPS = [name for name, path in RELEASES.items() if (path / "backup.tar.gz").exists()]
+
+
+def objects(podling):
+    listed = json.loads(podling("kubectl", "get", record.KINDS, "-n", "kept", "-o", "json"))
+    return {f"{each['kind']}/{each['metadata']['name']}": each for each in listed["items"]}
+
+
+def assert_whole(podling, release):
+    found = objects(podling)
+    uids = json.loads((RELEASES[release] / "uids.json").read_text())
+    assert {name: each["metadata"]["uid"] for name, each in found.items()} == uids
+    assert found["ConfigMap/settings"]["data"] == {"greeting": "grüß dich"}
+    assert found["Secret/binary"]["data"] == {"key": "AP8AgP4="}
+    assert found["Service/keeper"]["spec"]["clusterIP"].startswith(record.NETWORK)
+    deployment = found["Deployment/keeper"]["metadata"]
+    assert deployment["generation"] == 1
+    assert deployment["annotations"]["deployment.kubernetes.io/revision"] == "1"
+    (finished,) = found["Pod/finished"]["status"]["containerStatuses"]
+    assert (finished["state"]["terminated"]["exitCode"], finished["restartCount"]) == (0, 0)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_cluster_directory_opens(podling, release):
+    podling.root.mkdir(mode=0o700)
+    archive = RELEASES[release] / "cluster.tar.gz"
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", podling.root], check=True)
+
+    podling("up")
+
+    def restarted():
+        running = [each for name, each in objects(podling).items() if name.startswith("Pod/")]
+        running = [each["status"]["containerStatuses"][0] for each in running]
+        return sum(each["ready"] and each["restartCount"] == 1 for each in running) == 2
+
+    eventually(restarted, 90, lambda: podling("kubectl", "get", "pods,events", "-n", "kept"))
+    logs = ("kubectl", "logs", "-n", "kept")
+    eventually(lambda: podling(*logs, "scratch").count("started") == 2, 60, lambda: "the emptyDir")
+    assert podling(*logs, "finished") == "result\n"
+    podling("kubectl", "label", record.KINDS, "-n", "kept", "--all", "written=again")
+    assert_whole(podling, release)
+    offered = (RELEASES[release] / "surface.txt").read_text().splitlines()
+    if "command podling image load" in offered:
+        assert "example.com/loaded:1" in podling("image", "list")
+    keys = {line for line in offered if line.startswith("json ")}
+    assert keys
+    assert not keys - set(surface.json_keys(podling.status(), "status"))
+
+
+@pytest.mark.parametrize("release", BACKUPS)
+def test_a_backup_is_restored(podling, release):
+    podling("up", f"--restore={RELEASES[release] / 'backup.tar.gz'}", "--nodes=0")
+    assert_whole(podling, release)
