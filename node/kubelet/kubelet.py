@@ -45,6 +45,8 @@ from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.node_api import NodeApi, NodeApiConfig
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
+from podling.node.kubelet.pods.interruptions import Interruptions
+from podling.node.kubelet.pods.node_halt import NodeHalt
 from podling.node.kubelet.pods.node_shutdown import NodeShutdown
 from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
@@ -147,6 +149,7 @@ class Kubelet:
             config, self._pods, self._stats, self._images, self._recorder
         )
         self.shutdown = NodeShutdown(config.shutdown, self._pods, settings, self._node.changed)
+        self.halt = NodeHalt(self._pods, settings)
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
 
@@ -391,6 +394,7 @@ class Kubelet:
             self._config.crash_loop,
             self._config.settle_time,
             self._config.report_unsettled,
+            Interruptions(self._config.root_directory),
         )
 
     def _runtime_events(self) -> RuntimeEvents:

@@ -178,8 +178,19 @@ def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
 @directory
 @click.option("--purge", is_flag=True, help="Also remove all its data, certificates and logs.")
 @click.option("--keep-volumes", is_flag=True, help="With --purge: but for what is in volumes.")
+@click.option(
+    "--grace-period",
+    type=click.IntRange(0),
+    metavar="SECONDS",
+    help="Time limit for each pod to stop; 0 kills at once (default: its own grace period).",
+)
 @click.pass_obj
-def down(layout: Layout, purge: bool, keep_volumes: bool) -> None:
-    """Stop every process of the cluster. Its objects are kept for the next `up`."""
-    local_cluster(layout).down(purge=purge, keep_volumes=keep_volumes)
+def down(layout: Layout, purge: bool, keep_volumes: bool, grace_period: int | None) -> None:
+    """Stop every process of the cluster. Its objects are kept for the next `up`.
+
+    Pods are stopped first, as when they are deleted: with their preStop hooks and grace periods,
+    and sidecars last. --purge does not wait for that, unless --keep-volumes or --grace-period is
+    given.
+    """
+    local_cluster(layout).down(purge=purge, keep_volumes=keep_volumes, grace_period=grace_period)
     click.echo("the cluster is down")

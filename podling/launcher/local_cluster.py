@@ -40,6 +40,7 @@ from podling.launcher.forking import (
 )
 from podling.launcher.layout import Layout
 from podling.launcher.machines import membership
+from podling.launcher.pod_stopping import PodStopping
 from podling.launcher.private_files import UNFINISHED, try_lock
 from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout, reported, wait_for
 from podling.node.kubelet.volumes import node_mounts
@@ -78,6 +79,7 @@ class LocalCluster:
         self._say = say
         self._network = cluster_network.ClusterNetwork(layout, rng, say)
         self._fork = fork_client.ForkClient(layout)
+        self._pods = PodStopping(layout, say)
         self._fork_server: subprocess.Popen[bytes] | None = None
         """Set if this process started it: a parent has to take note of its child's end."""
 
@@ -137,14 +139,28 @@ class LocalCluster:
         """Start one process of a cluster that is up; returns its pid."""
         return self._fork.start(name)
 
-    def down(self, *, purge: bool, keep_volumes: bool = False) -> None:
-        """Stop every process, pods first; `purge` then forgets everything the cluster knew."""
+    def down(
+        self, *, purge: bool, keep_volumes: bool = False, grace_period: int | None = None
+    ) -> None:
+        """Stop every process, pods first; `purge` then forgets everything the cluster knew.
+
+        Pods are stopped as by a deletion, within `grace_period` seconds if that is given. Without
+        it, a purge that keeps no data does not wait for hooks and grace periods.
+        """
         if not (self.layout.root / "run").exists():
             return
-        with reported(lambda: "systemd to stop the service", self._say):
-            supervision.stop_service(self.layout)
+        graceful = not purge or keep_volumes or grace_period is not None
+        if self.layout.service.exists():
+            # Its ExecStop is another `down`, which knows neither our options nor our terminal.
+            with (
+                self._pods.stopped(grace_period if graceful else 0),
+                reported(lambda: "systemd to stop the service", self._say),
+            ):
+                supervision.stop_service(self.layout)
         with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say)):
             self.stop([supervision.NAME])
+            if graceful:
+                self._stop_pods_and_agents(grace_period)
             self._stop_in_order(self.running())
             self.stop([fork_client.NAME])
             self._sweep()
@@ -163,10 +179,19 @@ class LocalCluster:
         deadline = Deadline(timeout, self._say)
         with self.one_at_a_time(deadline):
             names = self.load().process_names
+            if pods:
+                self._stop_pods_and_agents(None)
+                deadline = Deadline(timeout, self._say)  # Grace periods may be longer than it.
             self._stop_in_order([n for n in names if pods or not n.endswith(SHIM_SUFFIX)])
             if new_code:
                 self.stop([fork_client.NAME])
         self.up(ClusterSpec(), deadline.remaining)
+
+    def _stop_pods_and_agents(self, grace_period: int | None) -> None:
+        """The agents end before their shims, or they would try to restart what those stop."""
+        with self._pods.stopped(grace_period):
+            nodes = [name for name in self.running() if name.startswith("node-")]
+            self.stop([name for name in nodes if not name.endswith(SHIM_SUFFIX)])
 
     def _stop_in_order(self, running: Sequence[str]) -> None:
         nodes = [name for name in running if name.startswith(("node-", HOLLOW_NODES))]

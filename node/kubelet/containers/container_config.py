@@ -11,7 +11,7 @@ from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import expansion, pod_dns, security_context
 from podling.node.kubelet.containers.pod_dns import DnsDefaults
-from podling.node.kubelet.planning import container_hash, pod_spec
+from podling.node.kubelet.planning import container_hash, pod_spec, stop_record
 
 POD_NAME = "io.kubernetes.pod.name"
 POD_NAMESPACE = "io.kubernetes.pod.namespace"
@@ -20,6 +20,7 @@ CONTAINER_NAME = "io.kubernetes.container.name"
 SPEC_HASH = "io.kubernetes.container.hash"
 RESTART_COUNT = "io.kubernetes.container.restartCount"
 GRACE_PERIOD = "io.kubernetes.pod.terminationGracePeriod"
+STOP_RECORD = "podling.io/stop"
 
 
 def sandbox(
@@ -72,6 +73,8 @@ def container(
         stdin_once=bool(spec.get("stdinOnce")),
         tty=bool(spec.get("tty")),
     )
+    if record := stop_record.of(pod, spec):
+        config.annotations[STOP_RECORD] = record
     if signal := (spec.get("lifecycle") or {}).get("stopSignal"):
         config.stop_signal = cri.Signal.Value(signal.replace("+", "PLUS").replace("-", "MINUS"))
     security_context.apply_to_container(pod, spec, config.linux.security_context)

@@ -76,6 +76,8 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         reason=status.reason,
         message=status.message,
         spec_hash=status.annotations.get(container_config.SPEC_HASH, ""),
+        grace_period=int(status.annotations.get(container_config.GRACE_PERIOD) or 30),
+        stop_record=status.annotations.get(container_config.STOP_RECORD, ""),
         log_path=status.log_path,
         user=_user(status.user.linux) if status.HasField("user") else None,
         resources=linux_resources.reported(status),

@@ -71,11 +71,23 @@ class _Maker:
             return {"running": {"startedAt": format_time(current.started_at)}}, self._last(
                 current, recorded
             )
-        if current.ended and waiting is None:
+        if current.ended and waiting is None and not self._was_cut_short(current):
             return self._terminated(current), self._last(current, recorded)
         if current.ended:
             return _waiting(waiting or self._default(init=init)), self._terminated(current)
         return _waiting(waiting or self._default(init=init)), self._last(current, recorded)
+
+    def _was_cut_short(self, ended: Container) -> bool:
+        """Whether it runs again only because the kubelet stopped it.
+
+        The API would take a terminated state for final, and refuse every later one.
+        """
+        view = self._view
+        spec = pod_spec.container(view.pod, ended.name)
+        if spec is None or view.stop_reason is not None or self._plan.finished:
+            return False
+        code = ended.exit_code
+        return view.restarts(spec, code) and not pod_spec.restarts(view.pod, spec, code)
 
     def _last(self, current: Container, recorded: Object | None) -> Object:
         previous = self._view.runtime.previous(current.name)

@@ -3,7 +3,8 @@
 The order of a pod's life, each step taken when the one before is seen to be done:
 
 1. A pod that must stop: its containers are killed (main containers first, then sidecars in reverse
-   order), then its sandbox is stopped. Nothing else happens to it.
+   order), then its sandbox is stopped. Nothing else happens to it. On a halted node the
+   containers are killed in the same way, but the pod is not finished by that.
 2. No ready sandbox: kill what runs in the old one, then make a new one.
 3. Init containers, one at a time, in order. A sidecar counts as done once it has started.
 4. Main containers, all of them; those that ended again, as the restart policy and the crash-loop
@@ -103,6 +104,9 @@ def plan(view: PodView, now: float) -> PodPlan:
     if view.stop_reason is not None or _is_over(view):
         _stop(view, result)
         return result
+    if view.halt is not None:
+        _kill_in_order(view, result)
+        return result
     sandbox = view.runtime.ready_sandbox
     if sandbox is None:
         _new_sandbox(view, now, result)
@@ -150,7 +154,7 @@ def _exit_code(view: PodView, name: str) -> int | None:
     return int(terminated["exitCode"]) if terminated else LOST_EXIT_CODE
 
 
-def _stop(view: PodView, result: PodPlan) -> None:
+def _kill_in_order(view: PodView, result: PodPlan) -> None:
     running = view.runtime.running
     sidecars = [s["name"] for s in pod_spec.init_containers(view.pod) if pod_spec.is_sidecar(s)]
     turns = Counter({name: turn for turn, name in enumerate(reversed(sidecars), 1)})
@@ -159,7 +163,11 @@ def _stop(view: PodView, result: PodPlan) -> None:
             name, message = container.name, f"Stopping container {container.name}"
             after = tuple(each.id for each in running if turns[each.name] < turns[name])
             result.kill.append(Kill(container.id, name, view.grace_period, message, after))
-    if running or view.killing:
+
+
+def _stop(view: PodView, result: PodPlan) -> None:
+    _kill_in_order(view, result)
+    if view.runtime.running or view.killing:
         return
     result.stop_sandboxes = [sandbox.id for sandbox in view.runtime.sandboxes if sandbox.ready]
     result.finished = not result.stop_sandboxes
@@ -230,6 +238,7 @@ def _init(view: PodView, sandbox: Sandbox, now: float, result: PodPlan) -> bool:
             done = current is not None and current.running and view.health_of(current).started
         else:
             done = current is not None and current.ended and current.exit_code == 0
+            done = done and not view.restarts(spec, 0)
             if not done and not main_begun:
                 _advance(view, spec, current, now, result)
         if not done and not main_begun:

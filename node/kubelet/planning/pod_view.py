@@ -1,6 +1,7 @@
 """Everything known about one pod at one moment: what plan and status are made from. Pure."""
 
 import enum
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -12,6 +13,9 @@ from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.resize import ResizeState
 from podling.node.kubelet.planning.restart_policy import RestartHistory
 from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
+
+INTERRUPTED_EXIT_CODE = 143
+"""For its restart policy, a container that the node stopped has not succeeded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +58,14 @@ class Eviction:
     """The pod is not at fault, so it gets the condition DisruptionTarget."""
 
 
+@dataclass(frozen=True, slots=True)
+class Halt:
+    """The node stops all its containers, and keeps their pods for its next start."""
+
+    grace: float = math.inf
+    """Seconds that a container gets at most; 0 kills it at once, without its preStop hook."""
+
+
 class StopReason(enum.Enum):
     """Why a pod is being stopped, whatever the state of its containers."""
 
@@ -85,6 +97,9 @@ class PodView:
     """Ids of containers that are being stopped right now."""
     to_restart: frozenset[str] = frozenset()
     """Ids of containers that were killed in order to start them again."""
+    interrupted: frozenset[str] = frozenset()
+    """Ids of containers that were running when the node was halted."""
+    halt: Halt | None = None
     gone: bool = False
     """The API has no such pod (any more); `pod` is the last that was known."""
     deadline_passed: bool = False
@@ -113,7 +128,7 @@ class PodView:
             limits.append(pod_spec.FORCED_GRACE)
         if self.eviction is not None and self.eviction.grace is not None:
             limits.append(max(pod_spec.SHORTEST_GRACE, self.eviction.grace))
-        return min(limits)
+        return int(min(*limits, self.halt.grace if self.halt else math.inf))
 
     @cached_property
     def restart_trigger(self) -> Container | None:
@@ -147,6 +162,8 @@ class PodView:
         """Whether the newest container of `spec` runs again after its exit."""
         newest = self.runtime.newest(spec["name"])
         killed_for_it = newest is not None and newest.id in self.to_restart
+        if newest is not None and newest.id in self.interrupted:
+            exit_code = exit_code or INTERRUPTED_EXIT_CODE
         return killed_for_it or pod_spec.restarts(self.pod, spec, exit_code)
 
     def superseded(self, container: Container) -> bool:

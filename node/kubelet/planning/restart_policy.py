@@ -61,7 +61,8 @@ class RestartHistory:
     def delay(self, name: str, ended_at: float) -> float:
         """Seconds that container `name` has to wait after its end at `ended_at`."""
         entry = self._entries.get(name)
-        if entry is None or self._forgiven(entry, ended_at):
+        # An end before the last restart has had its delay: that restart is still under way.
+        if entry is None or ended_at < entry.since or self._forgiven(entry, ended_at):
             return 0.0
         return entry.delay
 

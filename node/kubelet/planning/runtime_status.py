@@ -60,6 +60,10 @@ class Container:
     message: str = ""
     spec_hash: str = ""
     """Hash of what may change in a container's spec (see container_config.spec_hash)."""
+    grace_period: int = 30
+    """Its pod's `terminationGracePeriodSeconds`."""
+    stop_record: str = ""
+    """Its preStop hook and its place among the sidecars (see `stop_record`)."""
     log_path: str = ""
     """Absolute path of its log."""
     user: Object | None = field(default=None, hash=False)

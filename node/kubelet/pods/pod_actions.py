@@ -148,7 +148,7 @@ class PodActions:
                 )
         if earlier:
             await asyncio.wait(earlier, timeout=max(0.0, kill.grace - (loop.time() - began)))
-        least = HOOK_MARGIN if hook or earlier else 0.0
+        least = HOOK_MARGIN if kill.grace and (hook or earlier) else 0.0
         grace = max(least, kill.grace - (loop.time() - began))
         try:
             await self._tools.runtime.stop_container(kill.container_id, grace)

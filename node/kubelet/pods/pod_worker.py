@@ -28,14 +28,16 @@ from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status, static_pod
 from podling.node.kubelet.planning.admission import Rejection
-from podling.node.kubelet.planning.pod_plan import Kill, PodPlan, Start
-from podling.node.kubelet.planning.pod_view import Eviction, PodView, StopReason, Waiting
+from podling.node.kubelet.planning.pod_plan import PodPlan, Start
+from podling.node.kubelet.planning.pod_view import Eviction, Halt, PodView, StopReason, Waiting
 from podling.node.kubelet.planning.restart_policy import DelayRange, RestartHistory
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.planning.start_failures import PULL_BACK_OFF, RETRY, StartFailures
 from podling.node.kubelet.pods.container_start import ContainerStart
+from podling.node.kubelet.pods.interruptions import Interruptions
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.pods.pod_actions import PodActions
+from podling.node.kubelet.pods.pod_kills import PodKills
 from podling.node.kubelet.pods.pod_resizer import PodResizer
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.pod_probes import PodProbes
@@ -56,6 +58,7 @@ class WorkerSettings:
     settle_time: float
     """Seconds that a container has to have run before it can be ready."""
     report_unsettled: bool
+    interruptions: Interruptions
 
 
 class PodWorker:
@@ -76,13 +79,12 @@ class PodWorker:
         self._history = RestartHistory(settings.crash_loop)
         self._failures = StartFailures(settings.crash_loop)
         self._images: dict[str, str] = {}
-        self._to_restart: dict[str, str] = {}
-        """By name, the id of the last container that was killed in order to start it again."""
         self._mirror: Object | None = None
         self._eviction: Eviction | None = None
+        self._halt: Halt | None = None
         self.finished = asyncio.Event()
         """Set when nothing of the pod runs or ever will, and its volumes are removed."""
-        self._killing: dict[str, tuple[asyncio.Task[None], int]] = {}
+        self._kills = PodKills(settings.tools, self._spawn)
         self._bringing_up: asyncio.Task[None] | None = None
         self._starting = ""
         """The container whose postStart hook is not over: neither started nor probed yet."""
@@ -152,6 +154,11 @@ class PodWorker:
             self._eviction = eviction
             self.poke()
 
+    def halt(self, halt: Halt | None) -> None:
+        """Stop the pod's containers and start none; None lets it run again."""
+        self._halt = halt
+        self.poke()
+
     def remove(self) -> None:
         """The API has no such pod (any more)."""
         self._gone = True
@@ -198,8 +205,10 @@ class PodWorker:
             history=self._history,
             health=self._probes.health,
             holds=self._failures.holds,
-            killing=frozenset(self._killing),
-            to_restart=frozenset(self._to_restart.values()),
+            killing=self._kills.under_way,
+            to_restart=self._kills.to_restart,
+            interrupted=self._settings.interruptions.ids,
+            halt=self._halt,
             gone=self._gone,
             rejection=self._rejection,
             eviction=self._eviction,
@@ -228,18 +237,18 @@ class PodWorker:
         return bool(remaining <= 0)
 
     def _carry_out(self, view: PodView, plan: PodPlan) -> None:
-        stopping = view.stop_reason is not None
+        stopping = view.stop_reason is not None or view.halt is not None
         if stopping:
             self._probes.stop_liveness()
             if self._bringing_up is not None:
                 self._bringing_up.cancel()
-            self._hurry_kills(view)
+            self._kills.hurry(view)
         if plan.finished:
             self._objects.close()
             self._tools.admissions.release(self.uid)
         resizing = not stopping and self._resizer.is_due(view)
         for kill in plan.kill:
-            self._kill(view, kill)
+            self._kills.begin(view, kill)
         if self._bringing_up is not None or self._ending is not None:
             return
         if plan.stop_sandboxes:
@@ -386,36 +395,6 @@ class PodWorker:
     def _volumes_changed(self) -> None:
         self._prepared = False
         self.poke()
-
-    def _kill(self, view: PodView, kill: Kill) -> None:
-        if kill.restart:
-            self._to_restart[kill.name] = kill.container_id
-        container = view.runtime.by_id(kill.container_id)
-        sandbox_id = container.sandbox_id if container is not None else ""
-        addresses = pod_status.pod_ips(view, self._tools.facts.host_ips)
-        work = self._kill_now(kill, sandbox_id, next(iter(addresses), ""))
-        self._killing[kill.container_id] = (self._spawn(work, f"kill-{kill.name}"), kill.grace)
-
-    async def _kill_now(self, kill: Kill, sandbox_id: str, address: str) -> None:
-        task = asyncio.current_task()
-        try:
-            earlier = [self._killing[each][0] for each in kill.after if each in self._killing]
-            await self._actions.kill(self._pod, kill, sandbox_id, address, earlier)
-        except RuntimeCallError as error:
-            log.warning("pod %s: cannot stop container %s: %s", self.key, kill.name, error)
-            await asyncio.sleep(RETRY.initial)
-        finally:
-            # A kill with a shorter grace may have taken this one's place.
-            if self._killing.get(kill.container_id, (None, 0))[0] is task:
-                del self._killing[kill.container_id]
-
-    def _hurry_kills(self, view: PodView) -> None:
-        """The pod may have less time now; and a hook is not waited for beyond its container."""
-        running = {container.id for container in view.runtime.running}
-        for container_id, (task, given) in list(self._killing.items()):
-            if view.grace_period < given or container_id not in running:
-                del self._killing[container_id]
-                task.cancel()
 
     async def _stop_sandboxes(self, sandbox_ids: list[str]) -> None:
         try:

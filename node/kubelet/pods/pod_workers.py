@@ -14,7 +14,7 @@ from podling.kube.control.informer import Informer
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import pod_spec, static_pod
-from podling.node.kubelet.planning.pod_view import Eviction
+from podling.node.kubelet.planning.pod_view import Eviction, Halt
 from podling.node.kubelet.pods.pod_worker import PodWorker, WorkerSettings
 
 log = logging.getLogger(__name__)
@@ -34,6 +34,8 @@ class PodWorkers:
         self._tasks = TaskSet("pods")
         self._unsubscribe: Callable[[], None] | None = None
         self._complete = False
+        self._postponed: set[str] | None = None
+        """While the node is halted: the keys of pods that get their worker afterward."""
 
     async def start(self) -> None:
         self._unsubscribe = self._pods.subscribe(self.pod_changed)
@@ -44,6 +46,7 @@ class PodWorkers:
         if self._unsubscribe is not None:
             self._unsubscribe()
         await self._tasks.close()
+        self._complete = False
         for worker in list(self._workers.values()):
             await worker.stop()
         self._workers.clear()
@@ -63,7 +66,9 @@ class PodWorkers:
             worker.remove()
         if pod is None:
             return
-        if key not in self._static:
+        if self._postponed is not None and uid not in self._workers:
+            self._postponed.add(key)
+        elif key not in self._static:
             (self._workers.get(uid) or self._begin(pod)).update(pod)
         elif not replaced:  # Its predecessor may hold the ports and files that it needs.
             mirror = self._pods.get(key)
@@ -76,6 +81,22 @@ class PodWorkers:
             worker.evict(eviction)
             await worker.finished.wait()
 
+    def halt(self, halt: Halt | None) -> None:
+        """Stop the containers of all known pods and start none; None lets them run again."""
+        for worker in self._workers.values():
+            worker.halt(halt)
+        postponed = self._postponed or set()
+        self._postponed = None if halt is None else postponed
+        if halt is None:
+            for key in sorted(postponed):
+                self.pod_changed(key)
+            if self._complete:
+                self._remove_orphans()
+
+    def knows(self, uid: str) -> bool:
+        """Whether the pod has a worker."""
+        return uid in self._workers
+
     def active(self) -> list[Object]:
         """The pods of which something runs or may still run."""
         return [worker.pod for worker in self._workers.values() if not worker.finished.is_set()]
@@ -85,7 +106,7 @@ class PodWorkers:
         worker = self._workers.get(uid)
         if worker is not None:
             worker.poke()
-        elif self._complete:
+        elif self._complete and self._postponed is None:
             self._end_orphan(uid)
 
     def pods(self) -> list[Object]:
@@ -111,6 +132,10 @@ class PodWorkers:
         """What the runtime holds of pods that were deleted while this kubelet was away."""
         await self._pods.wait_synced()
         self._complete = True
+        if self._postponed is None:  # A halted node has no worker for some pods that exist.
+            self._remove_orphans()
+
+    def _remove_orphans(self) -> None:
         for uid in self._settings.cache.uids():
             if uid not in self._workers:
                 self._end_orphan(uid)

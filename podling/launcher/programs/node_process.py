@@ -15,9 +15,10 @@ from podling.aiokit.low_ports import actual_port
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.launcher import tls
+from podling.launcher import pod_stopping, tls
 from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
 from podling.launcher.images import ImageTable
+from podling.launcher.kubelet.halt_server import HaltServer
 from podling.launcher.kubelet.power_signal import PowerSignal
 from podling.launcher.layout import Layout
 from podling.launcher.machines.roster_watch import RosterWatch
@@ -77,6 +78,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         informers,
         kubelet,
         PowerSignal(kubelet.shutdown),
+        HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
         events,
         *network.components(informers, events, stop.fail),
         ScheduledCollector(metrics),

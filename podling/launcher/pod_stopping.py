@@ -1,0 +1,172 @@
+"""Has the agents of a cluster's nodes stop their pods gracefully, before anything else is stopped.
+
+`podling.launcher.kubelet.halt_server` describes the protocol. The pods of a node whose agent does
+not take part, such as that of an older release, are left to its shim, which gives them 5 seconds.
+"""
+
+import contextlib
+import itertools
+import json
+import math
+import os
+import select
+import signal
+import socket
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+
+from podling.launcher.cluster_file import SHIM_SUFFIX, shim_of
+from podling.launcher.errors import LauncherError
+from podling.launcher.forking import fork_client, process_lock
+from podling.launcher.layout import Layout
+from podling.launcher.waiting import Deadline, wait_for
+from podling.node.runtime.shim import process_table
+from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
+
+VERSION = 1
+START_SECONDS = 10.0
+"""How long an agent that is starting may take to listen."""
+SILENCE_SECONDS = 15.0
+"""An agent reports once a second; after this long without a report it counts as stuck."""
+MARGIN_SECONDS = 15.0
+"""Added to a grace period: for a hook that used it up, and for SIGKILL to take effect."""
+NAMED_PODS = 3
+
+
+def socket_name(node: str) -> str:
+    return f"{node}-halt"
+
+
+@dataclass(slots=True)
+class _Agent:
+    """The connection to one agent, and what it reported last."""
+
+    node: str
+    connection: socket.socket
+    silence: Deadline = field(default_factory=lambda: Deadline(SILENCE_SECONDS))
+    unread: bytes = b""
+    pods: dict[str, int] | None = None
+    """Those that still run, with their grace periods; None before the first report."""
+
+
+class PodStopping:
+    """Stops the pods of the cluster in `layout`; progress is reported to `say`."""
+
+    def __init__(self, layout: Layout, say: Callable[[str], None]) -> None:
+        self._layout = layout
+        self._say = say
+        self._graces: dict[str, Deadline] = {}
+
+    @contextlib.contextmanager
+    def stopped(self, grace: int | None) -> Iterator[None]:
+        """Stop all pods, and keep the nodes from starting any until the block ends.
+
+        `grace` limits every pod's grace period, in seconds. A node that fails is only reported.
+        """
+        shims = sorted(path.stem for path in self._layout.root.glob(f"run/*{SHIM_SUFFIX}.lock"))
+        nodes = [shim.removesuffix(SHIM_SUFFIX) for shim in shims if self._resume(shim)]
+        request = json.dumps({"version": VERSION, "grace": grace}).encode() + b"\n"
+        with contextlib.ExitStack() as stack:
+            agents = []
+            self._resume_pods(nodes)
+            for node in nodes:
+                try:
+                    agents.append(_Agent(node, stack.enter_context(self._connect(node))))
+                except (LauncherError, OSError) as error:
+                    self._give_up(node, str(error))
+            for agent in agents:
+                agent.silence = Deadline(SILENCE_SECONDS)
+                with contextlib.suppress(OSError):  # Reading reports it.
+                    agent.connection.sendall(request)
+            self._graces = {}
+            Deadline(math.inf, self._say).wait_for(
+                lambda: self._follow(agents), lambda: self._describe(agents)
+            )
+            yield
+
+    def _resume(self, name: str) -> bool:
+        """Whether the process runs; if it was paused, it continues."""
+        holder = process_lock.holder(self._layout.lock(name))
+        if holder is not None:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(holder.pid, signal.SIGCONT)
+        return holder is not None
+
+    def _resume_pods(self, nodes: list[str]) -> None:
+        """A container that `podling chaos` has paused could not handle its stop signal."""
+        paused = [each.pid for each in process_table.all_processes() if each.state == "T"]
+        for node, pid in itertools.product(nodes, paused):
+            with contextlib.suppress(StateError, OSError):
+                shim = ProcessFiles(self._layout.shim_state(node)).load_identity()
+                if shim and process_table.environment_value(pid, MARKER).startswith(shim.marker):
+                    os.kill(pid, signal.SIGCONT)
+
+    def _connect(self, node: str) -> socket.socket:
+        if not self._resume(node):
+            if not self._resume(fork_client.NAME):
+                raise LauncherError("its agent does not run")
+            self._say(f"starting {node} again to stop its pods")
+            fork_client.ForkClient(self._layout).start(node)
+        elif not (self._layout.root / self._layout.socket(socket_name(node))).exists():
+            raise LauncherError("its agent is of an older release, or has not finished starting")
+
+        def attempt() -> socket.socket | None:
+            connection = socket.socket(socket.AF_UNIX)
+            connection.settimeout(START_SECONDS)
+            with self._layout.reach(socket_name(node)) as path:
+                if not connection.connect_ex(path):
+                    return connection
+            connection.close()
+            return None
+
+        return wait_for(attempt, START_SECONDS, lambda: "its agent")
+
+    def _follow(self, agents: list[_Agent]) -> bool:
+        """Read the reports that have come and drop the agents that are done; whether all are."""
+        for agent in list(agents):
+            try:
+                self._read(agent)
+                if agent.pods == {}:
+                    agents.remove(agent)
+                elif not agent.silence.remaining:
+                    raise LauncherError("its agent does not answer")
+                elif agent.pods and not any(self._graces[pod].remaining for pod in agent.pods):
+                    raise LauncherError("they still run after their grace periods")
+            except (LauncherError, OSError) as error:
+                self._give_up(agent.node, str(error))
+                agents.remove(agent)
+        return not agents
+
+    def _read(self, agent: _Agent) -> None:
+        poller = select.poll()
+        poller.register(agent.connection, select.POLLIN)
+        if not poller.poll(0):
+            return
+        data = agent.connection.recv(1 << 20)
+        if not data:
+            raise LauncherError("its agent closed the connection")
+        *lines, agent.unread = (agent.unread + data).split(b"\n")
+        if lines:
+            pods: dict[str, int] = json.loads(lines[-1])["pods"]
+            if pods and not self._graces:
+                self._say("stopping the pods")
+            for pod, grace in pods.items():
+                self._graces.setdefault(pod, Deadline(grace + MARGIN_SECONDS))
+            agent.pods, agent.silence = pods, Deadline(SILENCE_SECONDS)
+
+    def _describe(self, agents: list[_Agent]) -> str:
+        pods = sorted(pod for agent in list(agents) for pod in agent.pods or ())
+        if not pods:
+            return "the nodes to stop their pods"
+        left = max(0.0, *(self._graces[pod].remaining - MARGIN_SECONDS for pod in pods))
+        more = f" and {len(pods) - NAMED_PODS} more" if len(pods) > NAMED_PODS else ""
+        return (
+            f"{', '.join(pods[:NAMED_PODS])}{more} to stop (up to {left:.0f} s of grace period "
+            "left; `podling down --grace-period SECONDS` waits less)"
+        )
+
+    def _give_up(self, node: str, why: str) -> None:
+        self._say(
+            f"warning: cannot stop the pods of {node} gracefully: {why}. "
+            f"{shim_of(node)} sends them SIGTERM, and SIGKILL 5 seconds later"
+        )

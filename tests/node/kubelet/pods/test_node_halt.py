@@ -1,0 +1,77 @@
+"""A halted node stops its containers as a deletion would, and keeps their pods."""
+
+from podling.kube import kinds
+from podling.node.kubelet.planning.pod_view import Halt
+from tests.node.kubelet.builders import container_spec, pod
+from tests.node.kubelet.node_harness import NODE, Node, condition, restarts_of, state_of
+
+HOOK = {"preStop": {"exec": {"command": ["flush"]}}}
+
+
+async def start_database(node: Node):
+    """A pod with a hook, a sidecar and a slow main container; returns the commands run in it."""
+    commands = []
+    node.runtime.execute = lambda _, command: (commands.append(command), (0, ""))[1]
+    node.runtime.stubborn.add("app")
+    sidecar = container_spec("proxy", restartPolicy="Always")
+    main = container_spec(lifecycle=HOOK)
+    await node.create(pod(main, initContainers=[sidecar], terminationGracePeriodSeconds=600))
+    await node.until_ready()
+    return commands
+
+
+async def expect_orderly_stop(node: Node, commands):
+    await node.until(lambda: node.runtime.calls["StopContainer"], "SIGTERM")
+    assert commands == [["flush"]]
+    assert node.runtime.running("web") == ["app", "proxy"]
+    assert node.kubelet.halt.remaining(Halt()) == {"default/web": 600}
+    node.runtime.exit("web", "app")
+    await node.until(lambda: not node.kubelet.halt.remaining(Halt()), "the sidecar to stop")
+
+
+async def test_hooks_run_sidecars_stop_last_and_nothing_starts_until_the_halt_ends(ready_node):
+    node = ready_node
+    commands = await start_database(node)
+    async with node.kubelet.halt.held(Halt()):
+        await node.create(pod(name="late"))
+        await expect_orderly_stop(node, commands)
+        stopped = await node.until_pod(lambda p: "terminated" in state_of(p), "its status")
+        assert (stopped["status"]["phase"], condition(stopped, "Ready")) == ("Running", "False")
+        assert node.runtime.calls["StartContainer"] == 2
+    await node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
+    await node.until_running("late")
+    assert not {"Failed", "BackOff"} & set(await node.reasons())
+
+
+async def test_a_kubelet_that_has_not_read_its_pods_stops_them_in_the_same_way(ready_node):
+    node = ready_node
+    commands = await start_database(node)
+    await node.stop_kubelet()
+    await node.client.delete(kinds.NODE, NODE)  # Without a pod CIDR it does not get to its pods.
+    kubelet = await node.start_kubelet()
+    async with kubelet.halt.held(Halt()):
+        await expect_orderly_stop(node, commands)
+
+
+async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
+    node = ready_node
+    commands = await start_database(node)
+    async with node.kubelet.halt.held(Halt()):
+        await node.until(lambda: node.runtime.calls["StopContainer"], "SIGTERM")
+        async with node.kubelet.halt.held(Halt(0)):
+            await node.until(lambda: not node.runtime.running("web"), "SIGKILL")
+    assert commands == [["flush"]]
+
+
+async def test_a_job_that_exits_with_zero_on_sigterm_runs_again_after_the_next_start(ready_node):
+    node = ready_node
+    node.runtime.stubborn.add("app")
+    await node.create(pod(restartPolicy="OnFailure", terminationGracePeriodSeconds=600))
+    await node.until_running()
+    async with node.kubelet.halt.held(Halt()):
+        node.runtime.exit("web", "app", 0)
+        await node.until_pod(lambda p: "running" not in state_of(p), "its status")
+        await node.stop_kubelet()
+    await node.ready()
+    again = await node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
+    assert again["status"]["phase"] == "Running"
