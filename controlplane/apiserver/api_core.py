@@ -172,6 +172,7 @@ class ApiCore:
         )
         self.in_flight = InFlight(config.in_flight)
         self.metrics = ApiMetrics(dependencies.metrics)
+        self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
         self.handler = self._handler()
         new = NewObjects(

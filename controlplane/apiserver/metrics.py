@@ -1,12 +1,26 @@
 """What the API server counts, under upstream's names where the meaning is the same."""
 
-from functools import cache
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, generate_latest
 
 from podling.controlplane.apiserver.request.routes import Route
+from podling.controlplane.apiserver.resources.record import Resource
 
 _SECONDS = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0)
+
+
+Labels = tuple[str, ...]
+
+
+@dataclass(slots=True)
+class _Series:
+    """The series of one resource: finding one takes several times as long as counting in it."""
+
+    requests: dict[Labels, Counter] = field(default_factory=dict)
+    seconds: dict[Labels, Histogram] = field(default_factory=dict)
 
 
 class ApiMetrics:
@@ -44,9 +58,8 @@ class ApiMetrics:
             "Revision that the watch cache has come to.",
             registry=registry,
         )
-        # Finding a series takes several times as long as counting in it.
-        self._requests_of = cache(self._requests.labels)
-        self._seconds_of = cache(self._seconds.labels)
+        self._series: defaultdict[Labels, _Series] = defaultdict(_Series)
+        """By group, version and resource."""
 
     def observe(self, route: Route, known: bool, status: int, seconds: float) -> None:
         """A request was answered; `known`: for a resource that is served."""
@@ -58,8 +71,21 @@ class ApiMetrics:
             route.resource if known else "",
             route.subresource if known else "",
         )
-        self._requests_of(*labels, str(status)).inc()
-        self._seconds_of(*labels).observe(seconds)
+        series, with_code = self._series[labels[1:4]], (*labels, str(status))
+        if with_code not in series.requests:
+            series.requests[with_code] = self._requests.labels(*with_code)
+            series.seconds[labels] = self._seconds.labels(*labels)
+        series.requests[with_code].inc()
+        series.seconds[labels].observe(seconds)
+
+    def follow_catalogue(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
+        """Drop the series of resources that are no longer served."""
+        for kind in {each.kind for each in old} - {each.kind for each in new}:
+            series = self._series.pop((kind.group, kind.version, kind.plural), _Series())
+            for labels in series.requests:
+                self._requests.remove(*labels)
+            for labels in series.seconds:
+                self._seconds.remove(*labels)
 
     def text(self) -> bytes:
         """Prometheus' text format."""

@@ -11,27 +11,34 @@ from podling.kube import kinds
 from podling.kube.client.discovery import served_kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.control.informer import Informer
+from podling.kube.custom import definition, establishment
 from podling.kube.kinds import Kind
 from podling.kube.objects import versions
 from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
 
 PERIOD = 30.0
-"""Seconds between two looks, whether or not a definition has changed; upstream's figure."""
+"""Seconds between two reads of the server's discovery documents; upstream's figure."""
 NEEDED_VERBS = frozenset({"delete", "list", "watch"})
 SYNC_SECONDS = 30.0
 """How long a new observer waits for kinds that cannot be listed, as where a conversion fails."""
 EVENTS = frozenset({kinds.EVENT, kinds.EVENTS_EVENT})
 """Written all the time and without owners: not worth watching."""
+BUILT_IN_GROUPS = frozenset(kind.group for kind in kinds.BUILT_IN)
+"""The API server serves no definition in these groups."""
 
 #: Called for an object that has changed: its kind, the informer that has it, its key.
 Observer = Callable[[Kind, Informer, str], None]
+#: The group and the plural that all versions of a kind share.
+Name = tuple[str, str]
 
 
 class ServedKinds:
     """Component: discovers the kinds, and watches the objects of each for its observers.
 
+    A definition that changes is read on its own, so it costs the same however many there are.
     Standbys have no observers, so that only the leader pays for following every kind.
     """
 
@@ -45,9 +52,11 @@ class ServedKinds:
         self._context = context
         self._informers = context.informers
         self._versions: dict[tuple[str, str], Kind] = {}
-        self._served: dict[tuple[str, str], Kind] = {}
-        self._observers: dict[Observer, Subscriptions] = {}
-        self._changed = asyncio.Event()
+        self._served: dict[Name, list[Kind]] = {}
+        """The versions of each kind, the preferred one first."""
+        self._observers: dict[Observer, dict[Kind, Subscriptions]] = {}
+        self._changed: asyncio.Queue[str] = asyncio.Queue()
+        """Names of definitions."""
         self._definitions = Subscriptions()
         self._tasks = TaskSet(self.name)
         self._replace(known)
@@ -55,7 +64,7 @@ class ServedKinds:
     @property
     def kinds(self) -> list[Kind]:
         """Every kind once, in the version that the server prefers."""
-        return list(self._served.values())
+        return [each[0] for each in self._served.values()]
 
     def find(self, api_version: str, kind: str) -> Kind | None:
         """A kind in any of its versions."""
@@ -63,14 +72,15 @@ class ServedKinds:
 
     def informer(self, kind: Kind) -> Informer | None:
         """Of one of `kinds`; None if it is served no more, or not followed."""
-        if kind in EVENTS or self._served.get((kind.group, kind.plural)) != kind:
+        if kind in EVENTS or kind not in self._served.get((kind.group, kind.plural), ())[:1]:
             return None
         return self._informers.informer(kind)
 
     async def start(self) -> None:
         definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
-        await self._definitions.add(definitions, lambda _: self._changed.set())
-        self._tasks.spawn(self._run(), name="discovery")
+        await self._definitions.add(definitions, self._changed.put_nowait)
+        self._tasks.spawn(self._follow(definitions), name="definitions")
+        self._tasks.spawn(self._poll(), name="discovery")
 
     async def stop(self) -> None:
         self._definitions.end()
@@ -78,20 +88,31 @@ class ServedKinds:
 
     async def observe(self, observer: Observer) -> None:
         """Notify it of every existing object, and from now on of every change."""
-        self._observers[observer] = Subscriptions()
+        self._observers[observer] = {}
         await self._wait_synced()
         for kind in self.kinds:
             await self._subscribe(observer, kind)
 
     def end(self, observer: Observer) -> None:
         """Stop notifying it."""
-        if observer in self._observers:
-            self._observers.pop(observer).end()
+        for subscriptions in self._observers.pop(observer, {}).values():
+            subscriptions.end()
 
     async def refresh(self) -> None:
         """Discover what is served now. Raises ApiError or TransportError."""
-        found = await served_kinds(self._context.client)
-        new = self._replace(each.kind for each in found if each.verbs >= NEEDED_VERBS)
+        changed: list[str] = []
+        definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
+        unsubscribe = definitions.subscribe(changed.append, existing=False)
+        try:
+            found = await served_kinds(self._context.client)
+        finally:
+            unsubscribe()
+        # The answer may be older than what changed while it was under way.
+        for name in changed:
+            self._changed.put_nowait(name)
+        await self._announce(self._replace(one.kind for one in found if one.verbs >= NEEDED_VERBS))
+
+    async def _announce(self, new: Iterable[Kind]) -> None:
         for kind in new:
             for observer in tuple(self._observers):
                 await self._subscribe(observer, kind)
@@ -107,39 +128,75 @@ class ServedKinds:
             unread = ", ".join(str(each.source) for each in informers if not each.synced)
             log.warning("going on without having read %s", unread)
 
-    async def _run(self) -> None:
-        backoff = self._context.backoff()
+    async def _poll(self) -> None:
         while True:
-            try:
-                async with asyncio.timeout(self._period):
-                    await self._changed.wait()
-            except TimeoutError:
-                log.debug("looking whether other kinds are served")
-            self._changed.clear()
+            await asyncio.sleep(self._period)
             try:
                 await self.refresh()
-                backoff.reset()
             except (ApiError, TransportError) as error:
-                log.debug("what is served cannot be found out: %s", error)
-                self._changed.set()
-                await asyncio.sleep(backoff.next())
+                log.debug("discovery failed: %s", error)
+
+    async def _follow(self, definitions: Informer) -> None:
+        while True:
+            await asyncio.sleep(0)  # A new leader finds all definitions in the queue at once.
+            name = await self._changed.get()
+            plural, _, group = name.partition(".")
+            crd = definitions.get(name)
+            if group in BUILT_IN_GROUPS or (crd and not establishment.is_established(crd)):
+                continue
+            try:
+                found = _kinds_of(crd) if crd else []
+            except (KeyError, TypeError):
+                log.exception("the definition %s cannot be understood", name)
+                continue
+            await self._announce(self._serve((group, plural), found))
 
     def _replace(self, found: Iterable[Kind]) -> list[Kind]:
         """Watch exactly these kinds; returns the new ones."""
-        preferred = sorted(found, key=lambda kind: versions.priority(kind.version))
-        self._versions = {(kind.api_version, kind.kind): kind for kind in preferred}
-        served: dict[tuple[str, str], Kind] = {}
-        for kind in self._versions.values():
-            served.setdefault((kind.group, kind.plural), kind)
-        old, self._served = self._served, served
-        for name, kind in old.items():
-            if served.get(name) != kind:
-                self._informers.forget(kind)
-        return [kind for name, kind in served.items() if old.get(name) != kind]
+        by_name: dict[Name, list[Kind]] = {name: [] for name in self._served}
+        for kind in found:
+            by_name.setdefault((kind.group, kind.plural), []).append(kind)
+        return [new for name, each in by_name.items() for new in self._serve(name, each)]
+
+    def _serve(self, name: Name, found: list[Kind]) -> list[Kind]:
+        """Replace the versions of one kind; returns the preferred one if it is new."""
+        old = self._served.get(name, [])
+        new = sorted(found, key=lambda kind: versions.priority(kind.version))
+        for kind in old:
+            if self.find(kind.api_version, kind.kind) == kind:
+                del self._versions[kind.api_version, kind.kind]
+        self._versions.update(((kind.api_version, kind.kind), kind) for kind in new)
+        if new:
+            self._served[name] = new
+        else:
+            self._served.pop(name, None)
+        if old[:1] == new[:1]:
+            return []
+        if old:
+            self._forget(old[0])
+        return new[:1]
+
+    def _forget(self, kind: Kind) -> None:
+        """Tell the observers that its objects are gone, then release its informer."""
+        self._informers.forget(kind)
+        for by_kind in self._observers.values():
+            if kind in by_kind:
+                by_kind.pop(kind).end()
 
     async def _subscribe(self, observer: Observer, kind: Kind) -> None:
-        informer = self.informer(kind)
-        if informer is None or observer not in self._observers:
+        informer, by_kind = self.informer(kind), self._observers.get(observer)
+        if informer is None or by_kind is None or kind in by_kind:
             return
-        followed = informer
-        await self._observers[observer].add(followed, lambda key: observer(kind, followed, key))
+        followed, by_kind[kind] = informer, Subscriptions()
+        await by_kind[kind].add(followed, lambda key: observer(kind, followed, key))
+
+
+def _kinds_of(crd: Object) -> list[Kind]:
+    """The versions that an established definition serves."""
+    spec, kind = crd["spec"], crd["status"]["acceptedNames"]["kind"]
+    plural, namespaced = spec["names"]["plural"], spec["scope"] == "Namespaced"
+    return [
+        Kind(spec["group"], version["name"], kind, plural, namespaced)
+        for version in definition.versions(crd)
+        if version.get("served")
+    ]

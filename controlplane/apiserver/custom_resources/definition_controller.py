@@ -65,7 +65,6 @@ class DefinitionController:
     def __init__(self, dependencies: DefinitionDependencies) -> None:
         self._registry = dependencies.registry
         self._storage = dependencies.storage
-        self._catalogue = dependencies.catalogue
         self._cache = dependencies.cache
         self._user = dependencies.user
         self._heavy = dependencies.heavy
@@ -123,7 +122,7 @@ class DefinitionController:
                 self._tasks.spawn(self._empty(name), name=f"empty-{name}")
             return True
         call = self._registry.call(self._user)
-        taken = establishment.taken_names(crd, self._served.summaries())
+        taken = establishment.taken_names(crd, self._served.rivals(crd))
 
         def change(old: Object) -> Object:
             return {**old, "status": establishment.status(old, taken, call.now)}
@@ -147,7 +146,7 @@ class DefinitionController:
         """
         prefix = storage_prefix(crd["spec"]["group"], crd["spec"]["names"]["plural"])
         found = (await self._storage.get(self._definitions.storage_key("", meta.name(crd)))).kv
-        if found is None or any(each.storage_prefix == prefix for each in self._catalogue):
+        if found is None or self._cache.holds(prefix):
             return  # it is gone, or adds nothing to a built-in kind
         start = prefix.encode()
         for kv in (await self._storage.list(start, prefix_end(start))).kvs:

@@ -37,6 +37,8 @@ class Served:
     resources: Sequence[Resource] = NOTHING
     summary: Object = field(default_factory=dict)
     """The definition's name, group and accepted names."""
+    names: frozenset[tuple[str, str]] = frozenset()
+    """Its accepted names, each with the group."""
     waits: bool = False
     """A name conflict: another definition has one of its names."""
 
@@ -52,19 +54,22 @@ class ServedDefinitions:
         self._new_id = new_id
         self._on_write = on_write
         self._served: dict[str, Served] = {}
+        self._holders: dict[tuple[str, str], set[str]] = {}
+        """Group and accepted name -> the definitions that have it."""
+        self._waiting: dict[str, int] = {}
+        """Name -> revision of the definitions that have a name conflict."""
 
     def load(self, objects: Iterable[Object]) -> None:
         """Replace everything by these definitions."""
-        for served in self._served.values():
-            self._catalogue.replace(served.resources, ())
-        self._served.clear()
+        for name in tuple(self._served):
+            self._catalogue.replace(self._take(name).resources, ())
         for crd in objects:
             self.put(crd)
 
     def put(self, obj: Object) -> None:
         """Serve what a definition says now."""
         name, revision = meta.name(obj), int(meta.resource_version(obj))
-        old = self._served.get(name, Served(0))
+        old = self._take(name)
         try:
             new = self._read(obj, revision, old)
         except Exception:
@@ -72,27 +77,41 @@ class ServedDefinitions:
             log.exception("the definition %s cannot be understood, and is not served", name)
             new = Served(revision)
         self._served[name] = new
+        for accepted in new.names:
+            self._holders.setdefault(accepted, set()).add(name)
+        if new.waits:
+            self._waiting[name] = revision
         if new.resources is not old.resources:
             self._catalogue.replace(old.resources, new.resources)
         self._on_write(revision, name)
-        self._wake()
+        if old.names - new.names:
+            self._wake()
 
     def remove(self, obj: Object) -> None:
         """What the definition made is served no more."""
-        served = self._served.pop(meta.name(obj), None)
-        if served is not None:
-            self._catalogue.replace(served.resources, ())
+        self._catalogue.replace(self._take(meta.name(obj)).resources, ())
         self._wake()
+
+    def _take(self, name: str) -> Served:
+        """Remove a definition from all indexes, and return what was known of it."""
+        served = self._served.pop(name, Served(0))
+        self._waiting.pop(name, None)
+        for accepted in served.names:
+            self._holders[accepted].discard(name)
+            if not self._holders[accepted]:
+                del self._holders[accepted]
+        return served
 
     def _wake(self) -> None:
         """Definitions that conflicted with this one may get their names now."""
-        for name, served in self._served.items():
-            if served.waits:
-                self._on_write(served.revision, name)
+        for name, revision in self._waiting.items():
+            self._on_write(revision, name)
 
-    def summaries(self) -> list[Object]:
-        """Of all definitions, what `establishment.taken_names` reads."""
-        return [served.summary for served in self._served.values()]
+    def rivals(self, crd: Object) -> list[Object]:
+        """Summaries of the definitions that have one of the names that this one asks for."""
+        wanted = _in_group(crd, crd["spec"]["names"])
+        holders = {name for each in wanted for name in self._holders.get(each, ())}
+        return [self._served[name].summary for name in holders]
 
     def resources(self, name: str) -> Sequence[Resource]:
         """What is served because of the definition of that name."""
@@ -110,13 +129,21 @@ class ServedDefinitions:
             "status": {"acceptedNames": crd["status"].get("acceptedNames")},
         }
         waits = conditions.status_of(crd, NAMES_ACCEPTED) == conditions.FALSE
-        return Served(revision, described, resources, summary, waits)
+        names = _in_group(crd, crd["status"].get("acceptedNames") or {})
+        return Served(revision, described, resources, summary, names, waits)
 
     def _conversion(self, crd: Object) -> WebhookConversion | None:
         conversion = crd["spec"].get("conversion") or {}
         if conversion.get("strategy") != "Webhook":
             return None
         return WebhookConversion(conversion["webhook"], self._call_webhook, self._new_id)
+
+
+def _in_group(crd: Object, names: Object) -> frozenset[tuple[str, str]]:
+    """Those of `names` that two definitions of a group cannot share, each with the group."""
+    single = (names.get(each) for each in ("plural", "singular", "kind", "listKind"))
+    every = (*single, *(names.get("shortNames") or ()))
+    return frozenset((crd["spec"]["group"], name) for name in every if name)
 
 
 def _described(crd: Object) -> object:

@@ -42,7 +42,7 @@ class Discovery:
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
         self._documents: dict[tuple[str, str], Document] = {}
-        catalogue.subscribe(self._documents.clear)
+        catalogue.subscribe(lambda old, new: self._documents.clear())
 
     def answer(self, path: str, accept: str) -> Document | None:
         """The document at `path` (without trailing slash), or None if it is no discovery path.
@@ -84,7 +84,7 @@ class Discovery:
                 return self._group_list
             case ["api", version] if self._of("", version):
                 return lambda: _resource_list(self._of("", version))
-            case ["apis", group] if group in self._groups():
+            case ["apis", group] if group and self._catalogue.in_group(group):
                 return lambda: self._group(group, with_type=True)
             case ["apis", group, version] if group and self._of(group, version):
                 return lambda: _resource_list(self._of(group, version))
@@ -92,20 +92,15 @@ class Discovery:
 
     def _groups(self) -> list[str]:
         """Names of the groups but the legacy one, in the order in which clients try them."""
-        groups = (resource.kind.group for resource in self._catalogue)
-        return list(dict.fromkeys(group for group in groups if group))
+        return [group for group in self._catalogue.groups() if group]
 
     def _versions(self, group: str) -> list[str]:
         """The one that clients should prefer first."""
-        found = {each.kind.version for each in self._catalogue if each.kind.group == group}
+        found = {each.kind.version for each in self._catalogue.in_group(group)}
         return sorted(found, key=versions.priority)
 
     def _of(self, group: str, version: str) -> list[Resource]:
-        return [
-            resource
-            for resource in self._catalogue
-            if (resource.kind.group, resource.kind.version) == (group, version)
-        ]
+        return [each for each in self._catalogue.in_group(group) if each.kind.version == version]
 
     def _core_versions(self) -> Object:
         # Without addresses clients stay with this server, as they should.

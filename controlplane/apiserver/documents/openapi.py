@@ -91,11 +91,24 @@ class OpenApi:
         self._version = version
         self._catalogue = catalogue
         self._descriptions = descriptions
-        self._edition = _Edition(version, descriptions, {}, {})
-        self._follow_catalogue()
-        catalogue.subscribe(self._follow_catalogue)
+        self._edition = Edition(version, descriptions, {}, {})
+        self._is_stale = True
+        catalogue.subscribe(self._mark_stale)
 
-    def _follow_catalogue(self) -> None:
+    def _mark_stale(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
+        self._is_stale = True
+
+    def edition(self) -> "Edition":
+        """The documents of the catalogue as it is now.
+
+        To make all of them takes a tenth of a second, so one other thread may use the edition while
+        the catalogue changes.
+        """
+        if self._is_stale:
+            self._edition, self._is_stale = self._next_edition(), False
+        return self._edition
+
+    def _next_edition(self) -> "Edition":
         """Keep only the documents of groups that are as they were."""
         groups: dict[str, list[Resource]] = {}
         for resource in self._catalogue:
@@ -106,23 +119,22 @@ class OpenApi:
             for group, document in before.documents.copy().items()
             if group in groups and groups[group] == before.groups.get(group)
         }
-        self._edition = _Edition(self._version, self._descriptions, groups, documents)
+        return Edition(self._version, self._descriptions, groups, documents)
 
     def answer(self, path: str, accept: str = "") -> Document | None:
         """The document at a path without its query, or None if there is none.
 
-        `accept` is the request's header. Raises errors.NotAcceptable. To make all of them takes a
-        tenth of a second, so one other thread may do it, while the catalogue changes.
+        `accept` is the request's header. Raises errors.NotAcceptable.
         """
-        return self._edition.answer(path, accept)
+        return self.edition().answer(path, accept)
 
     def paths(self) -> list[str]:
         """Where there are documents."""
-        return [ROOT_V2, ROOT, *(f"{ROOT}/{group}" for group in self._edition.groups)]
+        return [ROOT_V2, ROOT, *(f"{ROOT}/{group}" for group in self.edition().groups)]
 
 
 @dataclass(frozen=True, slots=True)
-class _Edition:
+class Edition:
     """The documents as long as the catalogue stays as it is."""
 
     _version: str

@@ -1,12 +1,12 @@
 """Which resources are served; it changes while the server runs."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.kube.kinds import Kind
 
-#: Called after resources were added or removed.
-OnChange = Callable[[], None]
+#: Called after a change with the resources that were removed and those that were added.
+OnChange = Callable[[Sequence[Resource], Sequence[Resource]], None]
 
 
 class Catalogue:
@@ -15,11 +15,20 @@ class Catalogue:
     def __init__(self, resources: Iterable[Resource] = ()) -> None:
         self._by_path: dict[tuple[str, str, str], Resource] = {}
         self._by_kind: dict[tuple[str, str], Resource] = {}
+        self._by_group: dict[str, dict[tuple[str, str], Resource]] = {}
         self._subscribers: list[OnChange] = []
         self.replace((), resources)
 
     def __iter__(self) -> Iterator[Resource]:
         return iter(tuple(self._by_path.values()))
+
+    def groups(self) -> list[str]:
+        """The names of all groups, in the order in which they were first served."""
+        return list(self._by_group)
+
+    def in_group(self, group: str) -> list[Resource]:
+        """The resources of one group, in all its versions."""
+        return list(self._by_group.get(group, {}).values())
 
     def find(self, group: str, version: str, plural: str) -> Resource | None:
         """The resource that a URL path names."""
@@ -34,17 +43,23 @@ class Catalogue:
         return self._by_path[kind.group, kind.version, kind.plural]
 
     def replace(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
-        """Serve `new` in the place of `old`, in one step."""
+        """Serve `new` in the place of `old`, in one step; give all versions of a kind together."""
+        old, new = tuple(old), tuple(new)
         for resource in old:
             kind = resource.kind
             self._by_path.pop((kind.group, kind.version, kind.plural), None)
             self._by_kind.pop((kind.api_version, kind.kind), None)
+            self._by_group.get(kind.group, {}).pop((kind.version, kind.plural), None)
         for resource in new:
             kind = resource.kind
             self._by_path[kind.group, kind.version, kind.plural] = resource
             self._by_kind[kind.api_version, kind.kind] = resource
+            self._by_group.setdefault(kind.group, {})[kind.version, kind.plural] = resource
+        for resource in old:
+            if not self._by_group.get(resource.kind.group):
+                self._by_group.pop(resource.kind.group, None)
         for changed in self._subscribers:
-            changed()
+            changed(old, new)
 
     def subscribe(self, changed: OnChange) -> None:
         """Call `changed` whenever the set of resources is another."""

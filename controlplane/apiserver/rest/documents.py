@@ -59,7 +59,7 @@ class RestDocuments:
     async def _find(self, request: ApiRequest, route: Route) -> Document | None:
         accept = request.header("accept")
         if route.path.startswith("/openapi/"):
-            return await self._heavy.run(HEAVY, self._openapi.answer, route.path, accept)
+            return await self._heavy.run(HEAVY, self._openapi.edition().answer, route.path, accept)
         document = self._discovery.answer(route.path, accept)
         if document is None and self._issuer is not None:
             return self._issuer.answer(route.path)

@@ -28,6 +28,9 @@ log = logging.getLogger(__name__)
 #: An object of the store, encoded already or not.
 Stored = KeyValue | Encoded
 NOTHING: Mapping[bytes, Stored] = {}
+KEPT_EVENTS, KEPT_BYTES = 100, 256 << 10
+"""What a window keeps however old it is, so that a client without bookmarks can resume its watch of
+a quiet kind. kube-apiserver's windows never shrink below 100 events either."""
 
 
 class FrameFormat(Protocol):
@@ -170,6 +173,11 @@ class KindCache:
         self._window_bytes = 0
         self.forgotten = revision
 
+    def expire(self, revision: int) -> None:
+        """Drop the events up to `revision`, except for the newest few."""
+        while self._exceeds(KEPT_EVENTS, KEPT_BYTES) and self._window[0].revision <= revision:
+            self._drop_oldest()
+
     def apply(self, event: Event) -> Change:
         """Take in one event of the store. Raises encoded.Undecodable and changes nothing."""
         key = event.kv.key
@@ -260,10 +268,16 @@ class KindCache:
     def _remember(self, change: Change) -> None:
         self._window.append(change)
         self._window_bytes += change.size
-        while len(self._window) > self._events_max or self._window_bytes > self._bytes_max:
-            oldest = self._window.popleft()
-            self._window_bytes -= oldest.size
-            self.forgotten = oldest.revision
+        while self._exceeds(self._events_max, self._bytes_max):
+            self._drop_oldest()
+
+    def _exceeds(self, events: int, size: int) -> bool:
+        return len(self._window) > events or self._window_bytes > size
+
+    def _drop_oldest(self) -> None:
+        oldest = self._window.popleft()
+        self._window_bytes -= oldest.size
+        self.forgotten = oldest.revision
 
 
 def prefix_end(prefix: bytes) -> bytes:

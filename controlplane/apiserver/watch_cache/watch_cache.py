@@ -55,6 +55,9 @@ class WatchCacheConfig:
     """Events that each kind's window holds at most."""
     window_bytes_max: int = 32 << 20
     """Bytes of objects that each kind's window holds at most."""
+    window_seconds: float = 75.0
+    """An event stays in its window at least this long, bounds permitting, and at most twice as
+    long. It is kube-apiserver's figure: longer than the time between two bookmarks."""
 
 
 class NotLoaded(StorageError):
@@ -79,7 +82,6 @@ class WatchCache:
         self.loaded = asyncio.Event()
         self._storage = storage
         self._config = config
-        self._catalogue = catalogue
         self._caches: dict[bytes, KindCache] = {}
         """By storage prefix: the versions of a kind share one."""
         self._watchers: dict[bytes, Watchers] = {}
@@ -91,6 +93,8 @@ class WatchCache:
         """Every object has the form that its resource requires."""
         self._unencoded = asyncio.Event()
         """The opposite."""
+        self._to_encode: dict[bytes, None] = {}
+        """Storage prefixes of the kinds that have such objects."""
         self._backoff = backoff
         self._tasks = TaskSet(self.name, on_death)
         self._watch: Watch | None = None
@@ -101,7 +105,7 @@ class WatchCache:
         """Heap of (revision, number, who waits for it)."""
         self._numbers = itertools.count()
         self._has_waiters = asyncio.Event()
-        self._follow_catalogue()
+        self._follow_catalogue((), tuple(catalogue))
         catalogue.subscribe(self._follow_catalogue)
 
     @property
@@ -113,6 +117,7 @@ class WatchCache:
         self._tasks.spawn(self._feed(), name="feed")
         self._tasks.spawn(self._poll_progress(), name="progress")
         self._tasks.spawn(self._encode(), name="encode")
+        self._tasks.spawn(self._expire(), name="expire")
 
     async def stop(self) -> None:
         self.stop_watches()
@@ -126,6 +131,10 @@ class WatchCache:
         if cache is None:
             raise NotLoaded(f"{resource.kind.resource} are served no more")
         return cache
+
+    def holds(self, storage_prefix: str) -> bool:
+        """Whether a resource that is served keeps its objects under this prefix."""
+        return storage_prefix.encode() in self._caches
 
     def add_watcher(self, resource: Resource, watcher: Watcher) -> None:
         """From now on it is offered every change; if the server is stopping, it ends at once."""
@@ -178,13 +187,12 @@ class WatchCache:
         while not self.of(resource).is_encoded:
             await self._encoded.wait()
 
-    def _follow_catalogue(self) -> None:
+    def _follow_catalogue(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
         """Keep the objects of what is served now, from the cache's own revision on."""
-        stored = {
-            each.storage_prefix.encode(): each.stored for each in self._catalogue if each.is_stored
-        }
-        for prefix in self._caches.keys() - stored.keys():
-            self._unclaimed[prefix] = self._caches.pop(prefix).stored()
+        stored = {each.storage_prefix.encode(): each.stored for each in new if each.is_stored}
+        for prefix in {each.storage_prefix.encode() for each in old} - {b"", *stored}:
+            if left := self._caches.pop(prefix).stored():
+                self._unclaimed[prefix] = left
             self._watchers.pop(prefix).end(End.EXPIRED)
         for prefix, resource in stored.items():
             if prefix in self._caches:
@@ -204,6 +212,7 @@ class WatchCache:
 
     def _check_encoded(self, prefix: bytes) -> None:
         if not self._caches[prefix].is_encoded:
+            self._to_encode[prefix] = None
             self._encoded.clear()
             self._unencoded.set()
 
@@ -214,7 +223,8 @@ class WatchCache:
             await self._unencoded.wait()
             self._unencoded.clear()
             turn_ends = loop.time() + SLICE
-            for cache in list(self._caches.values()):
+            prefixes, self._to_encode = self._to_encode, {}
+            for cache in [self._caches[each] for each in prefixes if each in self._caches]:
                 while not cache.is_encoded:
                     cache.encode_next()
                     if loop.time() > turn_ends:
@@ -222,6 +232,14 @@ class WatchCache:
                         turn_ends = loop.time() + SLICE
             if not self._unencoded.is_set():
                 self._encoded.set()
+
+    async def _expire(self) -> None:
+        """Drop the events that were already there one period ago; none needs a timestamp."""
+        while True:
+            revision = self.revision
+            await asyncio.sleep(self._config.window_seconds)
+            for cache in self._caches.values():
+                cache.expire(revision)
 
     async def _feed(self) -> None:
         while True:
@@ -304,11 +322,7 @@ class WatchCache:
     def _apply(self, event: Event) -> None:
         prefix = self._prefix(event.kv.key)
         if prefix is None:
-            unclaimed = self._unclaimed.setdefault(_custom_prefix(event.kv.key), {})
-            if event.deleted:
-                unclaimed.pop(event.kv.key, None)
-            else:
-                unclaimed[event.kv.key] = event.kv
+            self._apply_unclaimed(event)
             return
         try:
             change = self._caches[prefix].apply(event)
@@ -317,6 +331,16 @@ class WatchCache:
             change = self._caches[prefix].apply(event._replace(deleted=True))
         self._indexes.take(prefix, change)
         self._watchers[prefix].dispatch(change)
+
+    def _apply_unclaimed(self, event: Event) -> None:
+        prefix = _custom_prefix(event.kv.key)
+        unclaimed = self._unclaimed.setdefault(prefix, {})
+        if event.deleted:
+            unclaimed.pop(event.kv.key, None)
+        else:
+            unclaimed[event.kv.key] = event.kv
+        if not unclaimed:
+            del self._unclaimed[prefix]
 
     def _prefix(self, key: bytes) -> bytes | None:
         """The kind that a key belongs to: its prefix is one or two path segments."""

@@ -205,3 +205,14 @@ def test_a_namespace_is_no_prefix_of_another() -> None:
     key = CATALOGUE.of(POD).storage_key("shopping", "a")
     assert key.startswith(shopping.prefix)
     assert not key.startswith(shop.prefix)
+
+
+@pytest.mark.parametrize(("padding", "kept"), [(0, 100), (100_000, 2)])
+def test_old_events_expire_except_for_the_newest_few(padding: int, kept: int) -> None:
+    cache = KindCache(CATALOGUE.of(CONFIG_MAP), 1000, 1 << 30)
+    for revision in range(1, 301):
+        cache.apply(put("a", revision, annotations={"x": "y" * padding}))
+    cache.expire(50)
+    assert cache.forgotten == 50
+    cache.expire(300)
+    assert len(cache.since(cache.forgotten)) == kept
