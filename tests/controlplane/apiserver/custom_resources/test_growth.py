@@ -13,9 +13,11 @@ from dataclasses import replace
 import pytest
 
 from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, Kind
+from podling.kube.objects import errors
 from podling.simulate.cluster.world import World
 from tests.controlplane.apiserver.custom_resources.definitions import version
-from tests.controlplane.controllers.simulated import CALM, simulated
+from tests.controlplane.controllers.simulated import CALM
+from tests.controlplane.controllers.world import running
 
 KEPT_FOR_A_KIND = {
     "Informer", "Reflector", "Subscriptions", "KindCache", "Watchers", "Watcher", "Resource",
@@ -27,12 +29,25 @@ def widget(number, groups):
     return Kind(f"g{number % groups}.example.com", "v1", f"Widget{number}", f"w{number}s", True)
 
 
-async def define(user, kind):
+def definition(kind):
     names = {"plural": kind.plural, "kind": kind.kind}
     spec = {"group": kind.group, "scope": "Namespaced", "names": names, "versions": [version()]}
-    await user.create(CUSTOM_RESOURCE_DEFINITION, kind.resource, spec)
+    return {"metadata": {"name": kind.resource}, "spec": spec}
+
+
+def widget_object(kind):
+    return {
+        "apiVersion": kind.api_version,
+        "kind": kind.kind,
+        "metadata": {"name": "a"},
+        "spec": {},
+    }
+
+
+async def define(user, kind):
+    await user.client.create(CUSTOM_RESOURCE_DEFINITION, definition(kind))
     await asyncio.sleep(0.01)  # On the simulated clock: until all that follows from it is done.
-    await user.create(kind, "a", {"replicas": 1})
+    await user.client.create(kind, widget_object(kind), "default")
     assert len((await user.client.list(kind)).items) == 1
 
 
@@ -65,25 +80,38 @@ def test_ten_times_as_many_definitions_cost_at_most_twelve_times_as_much(groups)
     assert many[1] <= 12 * few[1]
 
 
-@simulated()
-async def test_a_deleted_definition_is_freed_without_the_cycle_collector(user):
+async def test_a_deleted_definition_is_freed_without_the_cycle_collector():
     """A replica freezes its old objects, so a cycle among them would never be freed."""
 
-    async def alive_after(numbers):
-        for number in numbers:
-            await define(user, widget(number, 1000))
-            await undefine(user, widget(number, 1000))
-        await asyncio.sleep(5)
-        # The simulated loop lets go of finished tasks only when many new ones come.
-        await asyncio.gather(*(asyncio.sleep(0) for _ in range(1000)))
+    def alive():
         names = (type(each).__name__ for each in gc.get_objects())
         return Counter(name for name in names if name in KEPT_FOR_A_KIND)
 
-    gc.collect()
-    gc.disable()
+    async def come_and_go(world, kind):
+        await world.client.create(CUSTOM_RESOURCE_DEFINITION, definition(kind))
+        await world.until("it is served", lambda: is_served(world, kind))
+        await world.client.create(kind, widget_object(kind), "default")
+        await world.client.delete(CUSTOM_RESOURCE_DEFINITION, kind.resource)
+        await world.until(
+            "it is gone", lambda: world.gone(CUSTOM_RESOURCE_DEFINITION, kind.resource)
+        )
+
+    async with running() as world:
+        await come_and_go(world, widget(10, 1000))
+        gc.collect()
+        gc.disable()
+        try:
+            before = alive()
+            for number in range(10):
+                await come_and_go(world, widget(number, 1000))
+            grown = alive() - before
+        finally:
+            gc.enable()
+    assert {name: count for name, count in grown.items() if count >= 5} == {}
+
+
+async def is_served(world, kind):
     try:
-        before = await alive_after(range(3))
-        after = await alive_after(range(3, 13))
-    finally:
-        gc.enable()
-    assert {name: count for name, count in (after - before).items() if count >= 10} == {}
+        return await world.list(kind) == []
+    except errors.NotFound:
+        return False

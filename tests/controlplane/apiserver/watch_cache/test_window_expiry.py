@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.kube.kinds import CONFIG_MAP, SECRET
 from podling.kube.objects import errors, meta
 from tests.controlplane.controllers.simulated import simulated
@@ -11,16 +12,15 @@ from tests.controlplane.controllers.simulated import simulated
 
 async def first_event(user, kind, after):
     async with user.client.watch(kind, "default", resource_version=after) as events:
-        async for event in events:
-            if event.type != "BOOKMARK":
-                return meta.name(event.object)
+        return await anext(meta.name(one.object) async for one in events if one.type != "BOOKMARK")
 
 
 @simulated()
 async def test_events_expire_by_age(user):
     quiet = [await user.create(SECRET, f"s{number}") for number in range(2)]
     busy = [await user.create(CONFIG_MAP, f"c{number}") for number in range(120)]
-    idle = asyncio.create_task(first_event(user, CONFIG_MAP, meta.resource_version(busy[-1])))
+    last = meta.resource_version(busy[-1])
+    idle = TaskSet("test").spawn(first_event(user, CONFIG_MAP, last), name="idle")
 
     await asyncio.sleep(74)
     assert await first_event(user, CONFIG_MAP, meta.resource_version(busy[0])) == "c1"
@@ -31,4 +31,4 @@ async def test_events_expire_by_age(user):
 
     await user.create(CONFIG_MAP, "late")
     assert await idle == "late"
-    assert await first_event(user, CONFIG_MAP, meta.resource_version(busy[-1])) == "late"
+    assert await first_event(user, CONFIG_MAP, last) == "late"
