@@ -1,5 +1,7 @@
 """Node IPAM: every node gets a part of the cluster's range for its pods."""
 
+import heapq
+from collections import Counter
 from collections.abc import Collection
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
@@ -7,14 +9,11 @@ from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 Network = IPv4Network | IPv6Network
-
-RETRY = 30.0
-"""Seconds until a node without a network is tried again: another may have been deleted."""
 
 
 class Range:
@@ -31,10 +30,15 @@ class Range:
     def count(self) -> int:
         return 1 << (self._prefix - self._network.prefixlen)
 
-    def irregular(self, networks: Collection[str]) -> list[Network]:
-        """Those that are not the size of a part: they were set by hand."""
-        suffix = f"/{self._prefix}"
-        return [ip_network(each, strict=False) for each in networks if not each.endswith(suffix)]
+    def overlapping(self, network: str) -> range:
+        """The indexes of the parts that a network overlaps; one set by hand may have any size."""
+        other = ip_network(network, strict=False)
+        if other.version != self._network.version:
+            return range(0)
+        base, shift = int(self._network.network_address), self._network.max_prefixlen - self._prefix
+        first = (int(other.network_address) - base) >> shift
+        last = (int(other.broadcast_address) - base) >> shift
+        return range(max(first, 0), min(last + 1, self.count))
 
     def part(self, index: int) -> str:
         size = 1 << (self._network.max_prefixlen - self._prefix)
@@ -42,20 +46,68 @@ class Range:
         return f"{first}/{self._prefix}"
 
 
-def plan_network(range_: Range, node: str, taken: Collection[str]) -> str | None:
-    """A part for a node: the one of the number that its name ends with, or the first free one.
+class Allocator:
+    """Which node holds which parts. No call takes longer for there being more nodes. Pure."""
 
-    Part 0 comes last, so that `node-1`, `node-2` … have the parts that people expect even if they
-    come in another order. None: there is none left.
-    """
-    digits = node[len(node.rstrip("0123456789")) :]
-    preferred = [int(digits)] if digits and 0 < int(digits) < range_.count else []
-    used, irregular = set(taken), range_.irregular(taken)
-    for index in (*preferred, *range(1, range_.count), 0):
-        part = range_.part(index)
-        if part not in used and not any(map(ip_network(part).overlaps, irregular)):
-            return part
-    return None
+    def __init__(self, range_: Range) -> None:
+        self._range = range_
+        self._held: dict[str, tuple[str, ...]] = {}
+        self._holders: Counter[int] = Counter()
+        self._next = 1
+        """Every free part between 0 and this index is in `_released`."""
+        self._released: list[int] = []
+        """A heap, whose entries may have been taken again."""
+        self._queued: set[int] = set()
+        """The entries of `_released`."""
+
+    def held(self, node: str) -> tuple[str, ...]:
+        return self._held.get(node, ())
+
+    def hold(self, node: str, networks: Collection[str]) -> None:
+        """From now on the node holds exactly these networks."""
+        before, after = self.held(node), tuple(networks)
+        if before == after:
+            return
+        for network in after:
+            self._holders.update(self._range.overlapping(network))
+        for network in before:
+            for index in self._range.overlapping(network):
+                self._release(index)
+        if after:
+            self._held[node] = after
+        else:
+            del self._held[node]
+
+    def free_part(self, node: str) -> str | None:
+        """The part with the number that the node's name ends with, or else the first free one.
+
+        Part 0 comes last, so that `node-1`, `node-2` … have the parts that people expect even if
+        they come in another order. Returns None if all parts are taken.
+        """
+        number = int(node[len(node.rstrip("0123456789")) :] or 0)
+        if 0 < number < self._range.count and number not in self._holders:
+            return self._range.part(number)
+        while self._released and self._released[0] in self._holders:
+            self._queued.remove(heapq.heappop(self._released))
+        while self._next in self._holders:
+            self._next += 1
+        index = self._released[0] if self._released else self._next % self._range.count
+        return None if index in self._holders else self._range.part(index)
+
+    def _release(self, index: int) -> None:
+        self._holders[index] -= 1
+        if not self._holders[index]:
+            del self._holders[index]
+            if 0 < index < self._next and index not in self._queued:
+                self._queued.add(index)
+                heapq.heappush(self._released, index)
+
+
+def plan_network(range_: Range, node: str, taken: Collection[str]) -> str | None:
+    """The part that a node gets if these networks are taken; see `Allocator.free_part`."""
+    allocator = Allocator(range_)
+    allocator.hold("", taken)
+    return allocator.free_part(node)
 
 
 class NodeIpamController:
@@ -67,36 +119,49 @@ class NodeIpamController:
         self._context = context
         self._range = range_
         self._nodes = context.informers.informer(kinds.NODE)
-        #: Given out, though the cache may not show it yet; node -> part.
-        self._given: dict[str, str] = {}
+        self._allocator = Allocator(range_)
+        self._waiting: dict[str, None] = {}
+        """Nodes for which no part was left, in order of arrival."""
         self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:
-        await self._subscriptions.add(self._nodes, self._reconciler.enqueue)
+        await self._subscriptions.add(self._nodes, self._node_changed)
         await self._reconciler.start()
 
     async def stop(self) -> None:
         self._subscriptions.end()
         await self._reconciler.stop()
 
-    async def _reconcile(self, key: str) -> Result:
-        node = self._nodes.get(key)
-        if node is None:
-            self._given.pop(key, None)
+    def _node_changed(self, name: str) -> None:
+        node = self._nodes.view(name)
+        networks = ((node or {}).get("spec") or {}).get("podCIDRs") or ()
+        if node is not None and not networks:
+            # It keeps a part that it was given, since the cache may not show that yet.
+            self._reconciler.enqueue(name)
+            return
+        self._allocator.hold(name, networks)
+        self._waiting.pop(name, None)
+        self._wake_next()
+
+    def _wake_next(self) -> None:
+        name = next(iter(self._waiting), None)
+        if name is not None and self._allocator.free_part(name) is not None:
+            self._reconciler.enqueue(name)
+
+    async def _reconcile(self, name: str) -> Result:
+        node = self._nodes.view(name)
+        if node is None or (node.get("spec") or {}).get("podCIDR"):
             return DONE
-        if (node.get("spec") or {}).get("podCIDR"):
-            return DONE
-        taken = [part for name, part in self._given.items() if name != key]
-        for other in self._nodes.objects():
-            if meta.name(other) != key:
-                taken += (other.get("spec") or {}).get("podCIDRs") or ()
-        part = self._given.get(key) or plan_network(self._range, key, taken)
+        part = next(iter(self._allocator.held(name)), None) or self._allocator.free_part(name)
         if part is None:
-            text = f"Node {key} has no pod network: all {self._range.count} are taken"
+            self._waiting[name] = None
+            text = f"Node {name} has no pod network: all {self._range.count} are taken"
             self._context.recorder.event(node, WARNING, "CIDRNotAvailable", text)
-            return RequeueAfter(RETRY)
-        self._given[key] = part
+            return DONE
+        self._allocator.hold(name, [part])
+        self._waiting.pop(name, None)
+        self._wake_next()
         await self._assign(node, part)
         return DONE
 
