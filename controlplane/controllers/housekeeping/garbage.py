@@ -72,11 +72,13 @@ class GarbageCollector:
         )
 
     async def start(self) -> None:
+        await self._owners.start()
         await self._served.observe(self.observe)
         await self._reconciler.start()
 
     async def stop(self) -> None:
         self._served.end(self.observe)
+        self._owners.stop()
         await self._reconciler.stop()
 
     def observe(self, kind: Kind, informer: Informer, key: str) -> None:

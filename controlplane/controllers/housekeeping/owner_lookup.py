@@ -8,7 +8,8 @@ An owner lies in the namespace of what it owns, or in none:
     namespace web       names  config map db/d       cannot be looked up: never collected for it
 
 The cache suffices to say that an owner is there and staying. Every other state may have the
-dependent deleted, and is confirmed by a live GET.
+dependent deleted, and is confirmed by a live GET. An owner whose kind is not served is absent if
+that kind's CustomResourceDefinition was deleted, and unresolved otherwise.
 Source: pkg/controller/garbagecollector, `isDangling`.
 """
 
@@ -17,6 +18,7 @@ from enum import Enum
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.housekeeping.owner_graph import FOREGROUND, Node, OwnerGraph
+from podling.controlplane.controllers.housekeeping.removed_kinds import RemovedKinds
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.kinds import Kind
@@ -45,16 +47,25 @@ class OwnerLookup:
         self._recorder = context.recorder
         self._graph = graph
         self._served = served
+        self._removed = RemovedKinds(context)
         #: By where they were looked up, since a uid that is absent here may live elsewhere. None
         #: ever comes back: uids are not used again.
         self._absent = _Recent()
         self._reported = _Recent()
 
+    async def start(self) -> None:
+        await self._removed.start()
+
+    def stop(self) -> None:
+        self._removed.stop()
+
     async def state(self, reference: Object, dependent: Object) -> Owner:
         """Raises ApiError or TransportError if it cannot be found out now."""
-        kind = self._served.find(reference.get("apiVersion", ""), reference.get("kind", ""))
+        type_ = reference.get("apiVersion", ""), reference.get("kind", "")
+        kind = self._served.find(*type_)
         if kind is None:
-            return Owner.UNRESOLVED
+            return Owner.ABSENT if await self._removed.is_removed(*type_) else Owner.UNRESOLVED
+        await self._removed.record(kind)
         namespace, uid = meta.namespace(dependent), reference.get("uid", "")
         known = self._graph.get(uid)
         if kind.namespaced and (not namespace or _is_elsewhere(known, namespace)):

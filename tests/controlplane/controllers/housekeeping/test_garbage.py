@@ -2,10 +2,13 @@
 
 import pytest
 
+from podling.controlplane.controllers.housekeeping import removed_kinds
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
+from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
+from tests.controlplane.apiserver.custom_resources.definitions import definition
 from tests.controlplane.controllers.objects import deployment, owner_reference
 from tests.controlplane.controllers.world import World, running
 
@@ -154,3 +157,78 @@ async def test_a_circle_of_owners_goes_in_foreground_deletion(count: int, togeth
             return [meta.name(one) for one in left] == ["kube-root-ca.crt"]
 
         await world.until("nothing is left of the circle", nothing)
+
+
+CRDS = kinds.CUSTOM_RESOURCE_DEFINITION
+
+
+async def owned_by_custom_object(world: World, count: int) -> str:
+    """Makes a definition, one object of it and its dependents; returns the definition's name."""
+    made = await world.client.create(CRDS, definition())
+    spec = made["spec"]
+    names, version = spec["names"], spec["versions"][0]["name"]
+    kind = Kind(spec["group"], version, names["kind"], names["plural"], True)
+    owner = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {"name": "owner"}}
+
+    async def created() -> bool:
+        try:
+            owner.update(await world.client.create(kind, owner, "default"))
+        except NotFound:
+            return False
+        return True
+
+    await world.until("the kind is served", created)
+    for number in range(count):
+        dependent = config_map(f"dependent-{number}", ownerReferences=[owner_reference(owner)])
+        await world.client.create(kinds.CONFIG_MAP, dependent, "default")
+    return meta.name(made)
+
+
+async def until_no_dependents(world: World) -> None:
+    async def collected() -> bool:
+        return not any(map(meta.owner_references, await world.list(kinds.CONFIG_MAP)))
+
+    await world.until("the dependents are collected", collected)
+
+
+async def until_recorded(world: World) -> None:
+    async def recorded() -> bool:
+        return not await world.gone(kinds.CONFIG_MAP, removed_kinds.RECORD, "kube-system")
+
+    await world.until("the owner's kind is recorded", recorded)
+
+
+async def test_deleting_a_definition_collects_what_its_objects_owned() -> None:
+    async with running() as world:
+        name = await owned_by_custom_object(world, 200)
+        await world.client.delete(CRDS, name)
+        await until_no_dependents(world)
+
+
+async def test_the_next_leader_collects_after_a_definition_that_went_between_terms() -> None:
+    async with running() as world:
+        name = await owned_by_custom_object(world, 3)
+        await until_recorded(world)
+        await world.end_term()
+        await world.client.delete(CRDS, name)
+        await world.until("the definition is gone", lambda: world.gone(CRDS, name))
+        world.begin_term()
+        await until_no_dependents(world)
+
+
+async def test_owners_of_an_unknown_kind_or_an_unserved_version_are_not_taken_for_gone() -> None:
+    async with running() as world:
+        name = await owned_by_custom_object(world, 1)
+        await until_recorded(world)
+        unknown = {"apiVersion": "other.example/v1", "kind": "Thing", "name": "x", "uid": "u"}
+        await world.make(kinds.CONFIG_MAP, config_map("foreign", ownerReferences=[unknown]))
+        versions = (await world.get(CRDS, name))["spec"]["versions"]
+        await world.patch(CRDS, name, {"spec": {"versions": [{**versions[0], "served": False}]}})
+        await world.end_term()
+        world.begin_term()
+        # What is made later is dealt with later: both have been looked at by then.
+        await owned_pair(world)
+        await world.client.delete(kinds.CONFIG_MAP, "owner", "default")
+        await world.until("another one", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
+        assert not await world.gone(kinds.CONFIG_MAP, "foreign")
+        assert not await world.gone(kinds.CONFIG_MAP, "dependent-0")
