@@ -26,6 +26,7 @@ from podling.controlplane.apiserver.default_policy import DefaultPolicy
 from podling.controlplane.apiserver.documents.discovery import Discovery
 from podling.controlplane.apiserver.documents.issuer import KEYS, IssuerDocuments
 from podling.controlplane.apiserver.documents.openapi import OpenApi
+from podling.controlplane.apiserver.event_batches import EventBatches
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.new_objects import NewObjects
 from podling.controlplane.apiserver.registry.access_plugins import (
@@ -222,6 +223,12 @@ class ApiCore:
         await self._webhooks.stop()
         await self.cache.stop()
         self.heavy.close()
+
+    def event_batches(self) -> EventBatches:
+        """For event recorders in this process."""
+        storage, events = self._storage, self.catalogue.of(EVENT)
+        leases, ids = EventLeases(storage, self._config.event_ttl_seconds), self._dependencies.ids
+        return EventBatches(self.registry, self.access, storage, events, leases, ids)
 
     def checks(self) -> Mapping[str, str]:
         """What `/readyz` looks at: name -> why it fails, empty if it does not."""

@@ -6,8 +6,10 @@ when the API server is slow or away, what exceeds the queue is dropped and logge
 
 import asyncio
 import copy
+import itertools
 import logging
 from collections import Counter, OrderedDict
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from podling.aiokit.clock import WallClock
@@ -26,8 +28,10 @@ log = logging.getLogger(__name__)
 NORMAL: Final = "Normal"
 WARNING: Final = "Warning"
 
-MAX_WAITING: Final = 1000
+MAX_WAITING: Final = 10_000
 """Series that wait to be written; further ones are dropped."""
+BATCH: Final = 128
+"""Events that are created together: as many as fit in one transaction of the store."""
 MAX_SERIES: Final = 4096
 """Event series that are kept for counting."""
 TRIES: Final = 5
@@ -35,6 +39,11 @@ TRIES: Final = 5
 FIRST_PAUSE: Final = 0.2
 FLUSH_DEADLINE: Final = 2.0
 """Seconds that `stop` spends on what is still waiting."""
+_TRANSIENT: Final = frozenset({429, 503, 504})
+"""The codes of a server that is busy or has no leader."""
+
+#: Creates new Events together; False means that they have to be created one by one.
+CreateAll = Callable[[Sequence[Object]], Awaitable[bool]]
 
 
 class EventRecorder:
@@ -48,11 +57,14 @@ class EventRecorder:
         *,
         host: str = "",
         delay: float = 0.0,
+        create_all: CreateAll | None = None,
     ) -> None:
         """`component` is the reporting source (`kubelet`), `host` its node.
 
         `delay`: seconds for which writes yield to the work that a first Event announces.
+        `create_all` is offered by an API server in the same process.
         """
+        self._create_all = create_all
         self._delay = delay
         self._client = client
         self._component = component
@@ -122,19 +134,37 @@ class EventRecorder:
                 await asyncio.sleep(self._delay)
 
     async def _write_next(self) -> None:
-        key, series = next(iter(self._waiting.items()))
-        if self._dropped:
-            for component, count in self._dropped.items():
-                log.warning("%s: dropped %d events, too many at a time", component, count)
-            self._dropped.clear()
-        counted = series.count
-        try:
-            await self._write(series)
-        except (ApiError, TransportError) as error:
-            log.info("%s: event %s/%s was not written: %s", self.name, *key, error)
+        for component, count in self._dropped.items():
+            log.warning("%s: dropped %d events, too many at a time", component, count)
+        self._dropped.clear()
+        oldest = list(itertools.islice(self._waiting.values(), BATCH if self._create_all else 1))
+        new = [series for series in oldest if not series.written]
+        if len(new) > 1 and await self._create_together(new):
+            created = set(map(id, new))
+            oldest = [series for series in oldest if id(series) not in created]
+        for series in oldest:
+            counted = series.count
+            try:
+                await self._write(series)
+            except (ApiError, TransportError) as error:
+                name = meta.join_key(series.namespace, series.name)
+                log.info("%s: event %s was not written: %s", self.name, name, error)
+            self._finish(series, counted)
+
+    async def _create_together(self, new: Sequence[Series]) -> bool:
+        assert self._create_all is not None
+        counts = [series.count for series in new]
+        if not await self._create_all([event_series.event_object(one, self._host) for one in new]):
+            return False
+        for series, counted in zip(new, counts, strict=True):
+            self._finish(series, counted)
+        return True
+
+    def _finish(self, series: Series, counted: int) -> None:
+        """The series stays in the queue if it happened again while it was written."""
         series.written = counted
         if series.count == counted or series.throttled:
-            del self._waiting[key]
+            del self._waiting[series.namespace, series.name]
 
     async def _write(self, series: Series) -> None:
         """Raises ApiError or TransportError after `TRIES`."""
@@ -142,8 +172,9 @@ class EventRecorder:
         for attempt in range(TRIES):
             try:
                 await self._write_once(series)
-            except TransportError:
-                if attempt == TRIES - 1:
+            except (ApiError, TransportError) as error:
+                refused = isinstance(error, ApiError) and error.code not in _TRANSIENT
+                if refused or attempt == TRIES - 1:
                     raise
                 await asyncio.sleep(pause)
                 pause *= 2

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 
 from prometheus_client import CollectorRegistry, ProcessCollector
 
@@ -227,8 +228,8 @@ class Managers:
         self._controller_client = self._client(CONTROLLERS)
         self._informers = InformerFactory(self._controller_client, self._rng, on_death=stop.fail)
         self._standby = StandbyInformers(self._informers, STANDBY_SECONDS, stop.fail)
-        self._scheduler_events = self._recorder(self._scheduler_client, "default-scheduler")
-        self._controller_events = self._recorder(self._controller_client, "kube-controller-manager")
+        self._scheduler_events = self._recorder(SCHEDULER, "default-scheduler")
+        self._controller_events = self._recorder(CONTROLLERS, "kube-controller-manager")
         self._controllers = self._controller_manager(layout, cluster)
 
     def components(self) -> list[Component]:
@@ -248,8 +249,9 @@ class Managers:
         transport = InProcessTransport(self._server.core.handler.handle, user)
         return Client(transport, user_agent=user.name.removeprefix("system:"))
 
-    def _recorder(self, client: Client, component: str) -> EventRecorder:
-        return EventRecorder(client, component, system_wall_clock)
+    def _recorder(self, user: User, component: str) -> EventRecorder:
+        batches = partial(self._server.core.event_batches().create, user)
+        return EventRecorder(self._client(user), component, system_wall_clock, create_all=batches)
 
     def _controller_manager(self, layout: Layout, cluster: Cluster) -> ControllerManager:
         config = ControllerConfig(

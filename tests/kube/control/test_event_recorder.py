@@ -1,12 +1,14 @@
 import asyncio
+from functools import partial
 
 import pytest
 
+from podling.controlplane.apiserver.access.authn import User
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.control.event_recorder import MAX_WAITING, NORMAL, WARNING, EventRecorder
+from podling.kube.control.event_recorder import BATCH, MAX_WAITING, NORMAL, WARNING, EventRecorder
 from podling.kube.objects.meta import Object
-from podling.simulate.api_server import MemoryApiServer
+from podling.simulate.api_server import ADMIN, MemoryApiServer
 
 POD: Object = {
     "apiVersion": "v1",
@@ -81,13 +83,64 @@ async def test_a_server_that_is_away_for_a_moment_gets_the_event_later(
 async def test_too_much_is_dropped_and_said(
     client: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
-    recording = recorder(client)
+    batches = []
+
+    async def create_all(batch) -> bool:
+        batches.append(len(batch))
+        return True
+
+    recording = EventRecorder(client, "kubelet", lambda: 1000.0, create_all=create_all)
     for number in range(MAX_WAITING + 2):
         recording.event(POD, NORMAL, f"R{number}", str(number))
     await recording.start()
     await recording.stop()
-    assert len(await events(client)) == MAX_WAITING
+    assert (sum(batches), max(batches)) == (MAX_WAITING, BATCH)
     assert "dropped 2 events" in caplog.text
+
+
+def batching(server: MemoryApiServer, client: Client, user: User = ADMIN) -> EventRecorder:
+    create_all = partial(server.core.event_batches().create, user)
+    return EventRecorder(client, "scheduler", lambda: 1000.0, create_all=create_all)
+
+
+def pod(name: str, namespace: str = "default") -> Object:
+    return {**POD, "metadata": {"name": name, "namespace": namespace, "uid": name}}
+
+
+async def test_a_burst_is_written_whole_in_few_transactions(
+    server: MemoryApiServer, client: Client
+) -> None:
+    recording = batching(server, client)
+    for number in range(2000):
+        recording.event(pod(f"p{number}"), NORMAL, "Scheduled", str(number))
+    await recording.start()
+    await written(client, {str(number): 1 for number in range(2000)})
+    found = (await client.list(kinds.EVENT, "default")).items
+    assert len({event["metadata"]["resourceVersion"] for event in found}) == 16
+    recording.event(pod("p7"), NORMAL, "Scheduled", "7")
+    await recording.stop()
+    assert (await events(client))["7"] == 2
+
+
+async def test_a_refused_event_does_not_cost_the_others_of_its_batch(
+    server: MemoryApiServer, client: Client
+) -> None:
+    recording = batching(server, client)
+    for name, namespace in ("a", "default"), ("b", "missing"), ("c", "default"):
+        recording.event(pod(name, namespace), NORMAL, "Scheduled", name)
+    await recording.stop()
+    assert [event["message"] for event in (await client.list(kinds.EVENT)).items] == ["a", "c"]
+
+
+async def test_a_batch_needs_the_permission_to_create_events(
+    server: MemoryApiServer, client: Client
+) -> None:
+    nobody = User("nobody", ())
+    recording = batching(server, Client(server.transport(nobody), user_agent="test"), nobody)
+    for name in "ab":
+        recording.event(pod(name), NORMAL, "Scheduled", name)
+    await recording.stop()
+    assert await events(client) == {}
 
 
 async def test_recording_never_raises(client: Client, caplog: pytest.LogCaptureFixture) -> None:

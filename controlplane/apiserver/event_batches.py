@@ -1,0 +1,81 @@
+"""Creates many Events in one transaction, for the scheduler and controllers of the same process.
+
+Written one by one, Events cost the store as much as the pods that they are about, and fall behind
+in a burst. Each Event is still authorized, admitted and validated like one that a client posts.
+"""
+
+import logging
+from collections.abc import Sequence
+
+from podling.aiokit.ids import IdSource
+from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.registry import object_meta
+from podling.controlplane.apiserver.registry.admission import CREATE, Admission
+from podling.controlplane.apiserver.registry.registry import LeaseFor, Registry
+from podling.controlplane.apiserver.request import routes
+from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.storage import encoded
+from podling.controlplane.apiserver.storage.interface import Put, Storage, StorageError
+from podling.kube.kinds import EVENT
+from podling.kube.objects import errors, meta, timestamps
+from podling.kube.objects.meta import Object
+from podling.kube.patches import managed_fields
+from podling.kube.patches.field_sets import EMPTY
+
+log = logging.getLogger(__name__)
+
+
+class EventBatches:
+    """With a user bound, `create` fits the event recorder's `CreateAll`."""
+
+    def __init__(
+        self,
+        registry: Registry,
+        access: AccessControl,
+        storage: Storage,
+        events: Resource,
+        lease_for: LeaseFor,
+        ids: IdSource,
+    ) -> None:
+        self._registry = registry
+        self._access = access
+        self._storage = storage
+        self._resource = events
+        self._lease_for = lease_for
+        self._ids = ids
+
+    async def create(self, user: User, events: Sequence[Object]) -> bool:
+        """Store at most `TRANSACTION_MAX` Events, which are consumed; refused ones are logged.
+
+        Returns False if the transaction failed or its outcome is unknown.
+        """
+        try:
+            for namespace in dict.fromkeys(map(meta.namespace, events)):
+                route = routes.parse("POST", f"/api/v1/namespaces/{namespace}/events", {})
+                await self._access.authorize(routes.attributes(user, route))
+            puts = []
+            for event in events:
+                try:
+                    puts.append(await self._prepare(user, event))
+                except (errors.Forbidden, errors.NotFound, errors.Invalid) as error:
+                    log.info("event %s was not written: %s", meta.key(event), error)
+            return not puts or bool(await self._storage.put_all(puts))
+        except (errors.ApiError, StorageError) as error:
+            log.debug("%d events were not written together: %s", len(events), error)
+            return False
+
+    async def _prepare(self, user: User, event: Object) -> Put:
+        resource, strategy = self._resource, self._resource.strategy
+        namespace, name = meta.namespace(event), meta.name(event)
+        call = self._registry.call(user, agent=user.name.removeprefix("system:"))
+        object_meta.init_metadata(event, uid=self._ids(), now=call.now)
+        strategy.default(event)
+        time = timestamps.format_time(call.now)
+        event = managed_fields.update(None, event, resource.schema, call.manager, time, "", EMPTY)
+        await self._registry.admit(Admission(CREATE, EVENT, namespace, name, event, None, user))
+        strategy.prepare_create(event, call.context())
+        if wrong := strategy.validate(event):
+            raise errors.Invalid(kind=EVENT, name=name, errors=wrong)
+        key = resource.storage_key(namespace, name)
+        return Put(key, encoded.dump(event), 0, await self._lease_for(EVENT))
