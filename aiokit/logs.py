@@ -67,7 +67,7 @@ class RotatingStandardError(logging.StreamHandler[TextIO]):
             super().handleError(record)
 
     def _rotate(self) -> None:
-        names = [self._path, *(f"{self._path}.{n}" for n in range(1, OLDER_FILES + 1))]
+        names = [str(self._path), *(f"{self._path}.{n}" for n in range(1, OLDER_FILES + 1))]
         with contextlib.suppress(FileNotFoundError):
             # A process that shares the file may have rotated it already.
             if os.path.samestat(os.fstat(2), self._path.stat()):

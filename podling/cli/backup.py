@@ -39,6 +39,7 @@ def backup(
     Without PATH, to `backups` in the cluster's folder. `podling up --restore FILE` reads it.
     """
     context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
+    layout.check_owner()
     path = path or layout.backups
     if not every and context.get_parameter_source("keep") == ParameterSource.COMMANDLINE:
         say("warning: --keep has no effect without --every")

@@ -12,11 +12,12 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cli.authentication_options import read_user_options, user_options
 from podling.cli.lazy_group import load_command
 from podling.cli.options import directory, registries
+from podling.launcher import cluster_file, outdated
 from podling.launcher.cluster_file import HOLLOW_NODES_MAX, Cluster
 from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import Layout
+from podling.launcher.layout import ETCD_FILES, Layout
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.machines import roster
+from podling.launcher.machines import membership, roster
 from podling.launcher.machines.administration import Administration
 from podling.launcher.timings import PROFILES
 
@@ -119,6 +120,7 @@ def up(
 ) -> None:
     """Make a cluster, or start what is missing of one; return when all is Ready.
 
+    If an earlier version of Podling is running, it is restarted with the installed one.
     --replicas, --nodes and --timings are for a new cluster; one that is there keeps its own.
     It also keeps the users of --token-auth-file and --oidc-*; other ones restart its replicas.
     """
@@ -131,8 +133,9 @@ def up(
         context.invoke(command, path=restore, spec=spec, given=set(given), new_keys=new_keys)
     elif new_keys:
         raise click.UsageError("--new-keys needs --restore FILE")
+    if layout.cluster_file.exists():
+        _prepare_existing(context, layout)
     cluster = local_cluster(layout).up(spec, timeout)
-    _warn_ignored(context, cluster)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("on up to two more machines, within an hour:")
@@ -141,9 +144,27 @@ def up(
             say(UNENCRYPTED)
 
 
+def _prepare_existing(context: click.Context, layout: Layout) -> None:
+    """Warn before anything can fail, and upgrade a machine that runs an earlier version."""
+    layout.check_owner()
+    cluster = cluster_file.load(layout.cluster_file)
+    _warn_ignored(context, cluster)
+    old = outdated.find(layout, cluster)
+    if old.newer:
+        say(f"warning: the cluster runs Podling {old.newer}, which is later than this command")
+    if old and cluster.machine is not None:
+        say(f"this machine runs Podling {old.version}, and a later version is installed")
+        try:
+            context.invoke(load_command("podling.cli.maintenance:upgrade"))
+        except click.ClickException as refusal:
+            say(f"warning: it keeps that version for now: {refusal.message}")
+
+
 def announce(layout: Layout, cluster: Cluster) -> None:
     click.echo(f"the cluster is up at {cluster.api_url}")
-    click.echo(f"  export KUBECONFIG={shlex.quote(str(layout.kubeconfig))}")
+    path = shlex.quote(str(layout.kubeconfig))
+    # That variable is a list, and cannot hold a path with a colon.
+    click.echo(f"  kubectl --kubeconfig={path}" if ":" in path else f"  export KUBECONFIG={path}")
     click.echo("  podling kubectl get nodes")
 
 
@@ -172,6 +193,12 @@ def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
                 f"--{name.replace('_', '-')} is for a new cluster; this one keeps its own: {value}",
                 err=True,
             )
+            if name == "advertise" and cluster.machine is not None:
+                say(membership.how_to_move(cluster.machine))
+    for name, file in zip(("cafile", "certfile", "keyfile"), ETCD_FILES, strict=True):
+        given, kept = context.params[f"etcd_{name}"], context.obj.pki / file
+        if given and not (kept.exists() and kept.read_bytes() == given.read_bytes()):
+            say(f"--etcd-{name} is for a new cluster; this one reads {kept} when it starts")
 
 
 @click.command()
@@ -192,5 +219,8 @@ def down(layout: Layout, purge: bool, keep_volumes: bool, grace_period: int | No
     and sidecars last. --purge does not wait for that, unless --keep-volumes or --grace-period is
     given.
     """
-    local_cluster(layout).down(purge=purge, keep_volumes=keep_volumes, grace_period=grace_period)
-    click.echo("the cluster is down")
+    if keep_volumes and not purge:
+        say("warning: --keep-volumes has no effect without --purge, because all data is kept")
+    launcher = local_cluster(layout)
+    found = launcher.down(purge=purge, keep_volumes=keep_volumes, grace_period=grace_period)
+    click.echo("the cluster is down" if found else f"there is no cluster in {layout.root}")

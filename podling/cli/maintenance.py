@@ -13,10 +13,11 @@ from podling import __version__
 from podling.cli.cluster import local_cluster, say
 from podling.cli.options import directory
 from podling.controlplane.store.machine import commands
-from podling.launcher import cluster_file, supervision
+from podling.launcher import cluster_file, outdated, supervision
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.forking.process_lock import AlreadyRunning
 from podling.launcher.layout import Layout
+from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.machines import diagnosis, membership, upgrades
 from podling.launcher.private_files import write_private
 from podling.node.runtime.shim import protocol
@@ -115,6 +116,9 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     """Restart this machine with the version of Podling that is installed now; its pods go on."""
     launcher = local_cluster(layout)
     cluster = launcher.load()
+    if cluster.machine is None and not certificates:
+        _upgrade_only_machine(launcher, plan=plan)
+        return
     me = membership.entry(cluster)
     if certificates:
         launcher.restart(TIMEOUT, pods=False, new_code=False)
@@ -133,6 +137,20 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas go on'}")
     launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
     click.echo(f"{me.name} runs {__version__}")
+
+
+def _upgrade_only_machine(launcher: LocalCluster, *, plan: bool) -> None:
+    old = outdated.find(launcher.layout, launcher.load())
+    if old.newer:
+        raise click.ClickException(f"the cluster runs {old.newer}, a later version than this one")
+    if not old:
+        click.echo(f"no process needs a restart to run {__version__}")
+    elif plan:
+        pods = "pods restart" if old.restarts_pods else "pods keep running"
+        click.echo(f"from {old.version} to {__version__}: the API pauses, and {pods}")
+    else:
+        launcher.up(ClusterSpec(), TIMEOUT)
+        click.echo(f"the cluster runs {__version__}")
 
 
 def _show(steps: list[upgrades.Step]) -> None:

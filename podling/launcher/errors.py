@@ -3,3 +3,7 @@
 
 class LauncherError(Exception):
     """Its text tells a person what happened, and what to do; the command line prints just that."""
+
+
+class ClusterError(LauncherError):
+    """A cluster could not be started or stopped; the text says why, and where the log is."""

@@ -6,11 +6,12 @@ from dataclasses import dataclass
 
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_file import Cluster, member_of
-from podling.launcher.forking import fork_client, process_lock
+from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.forking import fork_client
 from podling.launcher.layout import Layout
 from podling.launcher.machines import membership
 from podling.launcher.outdated import Outdated
-from podling.launcher.status import ClusterStatus, is_paused
+from podling.launcher.status import ClusterStatus
 
 DISK_FREE_MIN = 200 * 1024 * 1024
 """Bytes; below this the kubelets evict pods too."""
@@ -35,7 +36,8 @@ class Host:
 def observe(layout: Layout, cluster: Cluster) -> Host:
     """Look at the processes, the disk and the network interfaces."""
     names = (*cluster.process_names, fork_client.NAME)
-    stopped = [name for name in names if process_lock.holder(layout.lock(name)) is None]
+    processes = ClusterProcesses(layout)
+    stopped = [name for name in names if processes.pid(name) is None]
     try:
         restarting = fork_client.ForkClient(layout).restarting()
     except fork_client.ForkServerError:
@@ -46,7 +48,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
     return Host(
         stopped=tuple(name for name in stopped if name not in restarting),
         restarting=tuple(restarting),
-        paused=tuple(name for name in names if is_paused(layout, name)),
+        paused=tuple(filter(processes.is_paused, cluster.process_names)),
         outdated=outdated.find(layout, cluster),
         disk_free=shutil.disk_usage(layout.root).free,
         lost_address=membership.lost_address(cluster),
@@ -71,8 +73,7 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
     for name in host.restarting:
         yield f"{name} crashed and is being restarted; the cause is in {directory}/logs/{name}.log"
     for member in dict.fromkeys(map(member_of, host.paused)):
-        remedy = "kill -CONT" if member == fork_client.NAME else f"podling chaos resume {member}"
-        yield f"{member} is paused; let it continue with: {remedy}"
+        yield f"{member} is paused; let it continue with: podling chaos resume {member}"
     if host.misplaced_service:
         yield (
             f"{host.misplaced_service} starts the cluster of another directory, so this one does "
@@ -82,7 +83,7 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
 
 def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> Iterator[str]:
     """Problems of a cluster that is on this machine alone. Pure."""
-    running = [each for each in (*seen.replicas, *seen.nodes) if each.pid]
+    running = any(each.pid for each in seen.replicas) or any(each.pid for each in seen.nodes)
     if not running and not host.restarting:
         yield "the cluster is down; start it with: podling up"
         return

@@ -175,6 +175,11 @@ class Layout:
         finally:
             os.close(folder)
 
+    def has_traces(self) -> bool:
+        """Whether a cluster is or was here: it may have been copied without `run`, or removed."""
+        run, mounts = self.root / "run", self.kubelet_directories("node-*")
+        return run.exists() or self._is_cluster() or bool(mounts)
+
     def has_data(self) -> bool:
         """Whether a replica or a node has left some; volumes do not count."""
         return any(each != self.volumes for each in (self.root / "data").iterdir())
@@ -240,7 +245,7 @@ class Layout:
                 )
 
     def _may_remain(self, path: Path) -> bool:
-        """What `--keep-volumes` leaves, and what `rm -rf` does because volumes are mounted there."""
+        """Whether `--keep-volumes` leaves this, or `rm -rf` because a volume is mounted in it."""
         is_node = path.match("data/node-*") and path.is_dir()
         return path == self.volumes or (is_node and os.listdir(path) in ([], ["kubelet"]))
 

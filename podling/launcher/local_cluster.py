@@ -7,67 +7,51 @@ import contextlib
 import dataclasses
 import os
 import random
-import signal
 import socket
 import subprocess
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO
 
+import podling
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
+from podling.compat import old_names
 from podling.controlplane.apiserver.authentication import token_file
-from podling.kube.objects import conditions, meta
 from podling.launcher import (
     addresses,
     cluster_file,
     cluster_network,
     cluster_spec,
     hollow_nodes,
+    outdated,
     scheduler_config,
+    strays,
     supervision,
 )
-from podling.launcher.api_probe import ApiProbe, ProbeError
 from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.errors import LauncherError
+from podling.launcher.errors import ClusterError
 from podling.launcher.forking import (
     fork_client,
     process_lock,
     process_logs,
     warm_server,
 )
-from podling.launcher.layout import Layout
+from podling.launcher.layout import LAUNCHER, Layout
 from podling.launcher.machines import membership
 from podling.launcher.pod_stopping import PodStopping
 from podling.launcher.private_files import UNFINISHED, try_lock
-from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout, reported, wait_for
+from podling.launcher.startup import Startup
+from podling.launcher.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.node.kubelet.volumes import node_mounts
-from podling.node.runtime.shim import leftovers, process_table
+from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
 
 LISTENER_SECONDS = 3.0
 DOWN_SECONDS = 120.0
 """How long `down` waits for another command to be done."""
-PROBE_SECONDS = 10.0
-TERM_SECONDS = 10.0
-KILL_SECONDS = 60.0
-LOCK = "launcher"
-"""Held by who changes what runs."""
-
-
-class ClusterError(LauncherError):
-    """It did not work; the text says what, and where the log is."""
-
-
-@dataclass(frozen=True, slots=True)
-class StartedProcess:
-    """A process that was started just now."""
-
-    pid: int
-    log_offset: int
-    """Where in its log this life begins."""
 
 
 class LocalCluster:
@@ -79,6 +63,7 @@ class LocalCluster:
         self._say = say
         self._network = cluster_network.ClusterNetwork(layout, rng, say)
         self._fork = fork_client.ForkClient(layout)
+        self._processes = ClusterProcesses(layout, say)
         self._pods = PodStopping(layout, say)
         self._fork_server: subprocess.Popen[bytes] | None = None
         """Set if this process started it: a parent has to take note of its child's end."""
@@ -88,14 +73,11 @@ class LocalCluster:
 
     def pid(self, name: str) -> int | None:
         """The running process of that name."""
-        holder = process_lock.holder(self.layout.lock(name))
-        return None if holder is None else holder.pid
+        return self._processes.pid(name)
 
     def is_paused(self, name: str) -> bool:
-        """Whether it was stopped in its tracks (SIGSTOP); unknown, thus False, without /proc."""
-        pid = self.pid(name)
-        found = None if pid is None else process_table.stat(pid)
-        return found is not None and found.state == "T"
+        """Whether it was stopped by SIGSTOP."""
+        return self._processes.is_paused(name)
 
     def up(self, spec: ClusterSpec, timeout: float, tether: int | None = None) -> Cluster:
         """Make the cluster if there is none, start what does not run, return when all is Ready.
@@ -109,19 +91,25 @@ class LocalCluster:
         deadline = Deadline(timeout, self._say)
         path = spec.scheduler_config
         profiles = scheduler_config.read(Path(path), self._say) if path else None
+        if self.pid(fork_client.NAME) is None:
+            strays.check_none(self.layout)
         if self.layout.cluster_file.exists():
+            self.layout.check_owner()
+            if self._stop_outdated(deadline):
+                deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
             cluster, listener = self._load_or_design(spec)
+            if problem := membership.lost_address(cluster):
+                raise ClusterError(problem)
             self._network.hold(cluster.network)
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
             cluster = self._reconfigure(cluster, spec, profiles)
             self._start_fork_server(cluster, listener, tether, deadline)
-            for text in self._fork.ensure_credentials():
-                self._say(text)
-            self._wait_ready(cluster, deadline)
+            self._ensure_credentials(cluster)
+            Startup(self.layout, cluster, self._say).run(deadline)
             if cluster.established and spec.hollow_nodes is not None:
                 hollow_nodes.delete_surplus(self.layout, cluster)
             if self._fork_server and not cluster.machine and (address := warm_server.address()):
@@ -130,6 +118,37 @@ class LocalCluster:
                 cluster = dataclasses.replace(cluster, established=True)
                 cluster_file.save(cluster, self.layout.cluster_file)
         return cluster
+
+    def _stop_outdated(self, deadline: Deadline) -> bool:
+        """Stop what runs an earlier version; whether there was any.
+
+        A machine among others is left to `podling upgrade`, which checks the others first.
+        """
+        cluster = self.load()
+        if cluster.machine is not None or not outdated.find(self.layout, cluster):
+            return False
+        with self.one_at_a_time(deadline):
+            old = outdated.find(self.layout, cluster)  # Another `up` may have been quicker.
+            if old:
+                pods = "its pods restart too" if old.restarts_pods else "its pods keep running"
+                self._say(
+                    f"the cluster runs Podling {old.version}: restarting it with "
+                    f"{podling.__version__}; {pods}"
+                )
+                if old.restarts_pods:
+                    self._stop_pods_and_agents(None)
+                self._stop_in_order(old.restart)
+                self.stop([fork_client.NAME])
+        return True
+
+    def _ensure_credentials(self, cluster: Cluster) -> None:
+        """Processes read certificates only at their start, so a renewed CA restarts them."""
+        authority = self.layout.certificate("ca")
+        before = authority.read_bytes() if authority.exists() else None
+        for text in self._fork.ensure_credentials():
+            self._say(text)
+        if before is not None and before != authority.read_bytes():
+            self.stop([name for name in cluster.process_names if not name.endswith(SHIM_SUFFIX)])
 
     def check_startable(self) -> None:
         """Raise ForkServerError if `start` could not start anything now."""
@@ -141,14 +160,15 @@ class LocalCluster:
 
     def down(
         self, *, purge: bool, keep_volumes: bool = False, grace_period: int | None = None
-    ) -> None:
+    ) -> bool:
         """Stop every process, pods first; `purge` then forgets everything the cluster knew.
 
         Pods are stopped as by a deletion, within `grace_period` seconds if that is given. Without
-        it, a purge that keeps no data does not wait for hooks and grace periods.
+        it, a purge that keeps no data does not wait for hooks and grace periods. Returns whether
+        there was a cluster.
         """
-        if not (self.layout.root / "run").exists():
-            return
+        if not self._end_strays() and not self.layout.has_traces():
+            return False
         graceful = not purge or keep_volumes or grace_period is not None
         if self.layout.service.exists():
             # Its ExecStop is another `down`, which knows neither our options nor our terminal.
@@ -157,7 +177,8 @@ class LocalCluster:
                 reported(lambda: "systemd to stop the service", self._say),
             ):
                 supervision.stop_service(self.layout)
-        with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say)):
+        # Root may stop any cluster: that leaves no files behind.
+        with self.one_at_a_time(Deadline(DOWN_SECONDS, self._say), any_owner=True):
             self.stop([supervision.NAME])
             if graceful:
                 self._stop_pods_and_agents(grace_period)
@@ -169,6 +190,19 @@ class LocalCluster:
             if purge:
                 self._say(f"removing {self.layout.root}")
                 self._purge(keep_volumes=keep_volumes)
+        return True
+
+    def _end_strays(self) -> bool:
+        """End the processes whose files were removed; whether there were any."""
+        found = strays.find(self.layout)
+        if found:
+            names = ", ".join(map(str, found))
+            self._say(f"files of the cluster were removed while it was running: ending {names}")
+            strays.end(found)
+            # Whatever is left in the directory is known to be the cluster's.
+            self.layout.busy(LAUNCHER).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            self.layout.busy(LAUNCHER).touch(mode=0o600)
+        return bool(found)
 
     def restart(self, timeout: float, *, pods: bool, new_code: bool) -> None:
         """Start every process again, with the certificates that are on disk by now.
@@ -206,17 +240,16 @@ class LocalCluster:
 
     def running(self) -> list[str]:
         """The cluster's processes, found without `cluster.yaml`, which may be damaged."""
-        locks = (self.layout.root / "run").glob("*.lock")
-        return [path.stem for path in locks if process_lock.holder(path) is not None]
+        return self._processes.running()
 
     @contextlib.contextmanager
-    def one_at_a_time(self, deadline: Deadline) -> Iterator[None]:
+    def one_at_a_time(self, deadline: Deadline, *, any_owner: bool = False) -> Iterator[None]:
         """Two `up` or `down` at once wait for each other."""
 
         def take() -> BinaryIO | None:
-            self.layout.create()  # each time, because a `down --purge` removes it
+            self.layout.create(any_owner=any_owner)  # Each time: `down --purge` removes it.
             with contextlib.suppress(FileNotFoundError):  # just now
-                return try_lock(self.layout.busy(LOCK))
+                return try_lock(self.layout.busy(LAUNCHER))
             return None
 
         with deadline.wait_for(take, lambda: f"another `up` or `down` of {self.layout.root}"):
@@ -326,100 +359,9 @@ class LocalCluster:
                     return socket.socket(fileno=copy_descriptor(holder.pid, holder.listener))
         return None
 
-    def _start_missing(self, cluster: Cluster, started: dict[str, StartedProcess]) -> None:
-        """Start what neither runs nor was started before, and fail if that has ended."""
-        missing = [name for name in cluster.process_names if self.pid(name) is None]
-        new = [name for name in missing if name not in started]
-        if new:
-            self._say(f"starting {', '.join(new)}")
-        for name in new:
-            said_before = process_logs.end_of(self.layout, name)
-            started[name] = StartedProcess(self._fork.start(name), said_before)
-        self._check_alive(started)
-
-    def _wait_ready(self, cluster: Cluster, deadline: Deadline) -> None:
-        waiting_for = "the processes to start"
-        started: dict[str, StartedProcess] = {}
-
-        def ready() -> bool:
-            nonlocal waiting_for
-            # Looked at again each time: what was just killed may still have been there before.
-            self._start_missing(cluster, started)
-            self._check_not_paused(cluster)
-            if cluster.hollow_nodes and not hollow_nodes.are_ready(self.layout):
-                waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
-                return False
-            try:
-                if cluster.machine is not None:
-                    membership.check_served(session, cluster)
-                for replica in cluster.replicas:
-                    session.get(replica.address, replica.api_port, "/readyz")
-                nodes = session.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
-                unready = unready_nodes(nodes, [node.name for node in cluster.nodes])
-                if cluster.established and not unready:
-                    # A node's condition may be older than this life of it.
-                    for node in cluster.nodes:
-                        session.get(node.address, node.kubelet_port, "/healthz")
-            except ProbeError as error:
-                waiting_for = f"the cluster to serve ({error})"
-                return False
-            self._register_again([n for n, why in unready.items() if not why], started)
-            waiting_for = ", ".join(f"{n} to be Ready ({why})" for n, why in unready.items())
-            return not unready
-
-        self._start_missing(cluster, started)
-        self._say("waiting until all is Ready")
-        logs = self.layout.log("*")
-        patience = min(PROBE_SECONDS, max(1.0, deadline.remaining))
-        try:
-            with ApiProbe.of(self.layout).session(patience) as session:
-                interval = 0.2 if cluster.machine else POLL_SECONDS
-                deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
-        except WaitTimeout as error:
-            self._check_alive(started)  # One may have ended during the last probe.
-            raise ClusterError(str(error)) from None
-
-    def _register_again(self, deleted: Sequence[str], started: dict[str, StartedProcess]) -> None:
-        """An agent registers its node when it starts; the pods are its shim's and go on."""
-        for name in deleted:
-            if name not in started:
-                self._say(f"{name} was deleted from the cluster: its agent registers it again")
-                self.stop([name])
-
-    def _check_alive(self, started: Mapping[str, StartedProcess]) -> None:
-        for name, process in started.items():
-            try:
-                os.kill(process.pid, 0)
-            except ProcessLookupError:
-                why = process_logs.reason(self.layout, name, process.log_offset)
-                raise ClusterError(f"{name} ended at once:\n{why}") from None
-
-    def _check_not_paused(self, cluster: Cluster) -> None:
-        paused = [name for name in cluster.process_names if self.is_paused(name)]
-        if paused:
-            raise ClusterError(
-                f"{', '.join(paused)} cannot become Ready while paused: "
-                f"podling chaos resume {cluster_file.member_of(paused[0])}"
-            )
-
     def stop(self, names: Sequence[str]) -> None:
         """SIGTERM, then SIGKILL for those still running."""
-        for number, patience in (
-            (signal.SIGTERM, TERM_SECONDS),
-            (signal.SIGKILL, KILL_SECONDS),
-        ):
-            for name in names:
-                if (pid := self.pid(name)) is not None:
-                    with contextlib.suppress(ProcessLookupError):
-                        os.kill(pid, number)
-                        os.kill(pid, signal.SIGCONT)  # a paused process hears nothing else
-            with contextlib.suppress(WaitTimeout):
-                Deadline(patience, self._say).wait_for(
-                    lambda: all(self.pid(name) is None for name in names),
-                    lambda: f"{', '.join(names)} to end",
-                )
-                return
-        raise ClusterError(f"some of {', '.join(names)} do not end, even when killed")
+        self._processes.stop(names)
 
     def _sweep(self) -> None:
         """End what pods of a shim that was killed left behind."""
@@ -439,7 +381,8 @@ class LocalCluster:
             if not remove_tree(folder):
                 self._say(f"kept in {folder}: mounts, and what this user may not remove")
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
-        files += [self.layout.backup_schedule, self.layout.service, self.layout.cluster_file]
+        files += [self.layout.backup_schedule, self.layout.service, self.layout.service_environment]
+        files += [self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):
             file.unlink(missing_ok=True)
         # Last and in one step, because the lock is there, and another `up` may be waiting for it.
@@ -451,18 +394,4 @@ class LocalCluster:
             root.rmdir()
 
 
-def unready_nodes(node_list: Any, wanted: Sequence[str]) -> dict[str, str]:
-    """Those of the `wanted` names that are not Ready in a NodeList, and why: "" if not there."""
-    nodes = {meta.name(node): node for node in node_list["items"]}
-    return {
-        name: _complaint(nodes[name]) if name in nodes else ""
-        for name in wanted
-        if name not in nodes or conditions.status_of(nodes[name], "Ready") != conditions.TRUE
-    }
-
-
-def _complaint(node: Any) -> str:
-    for condition in node.get("status", {}).get("conditions", ()):
-        if condition["type"] == "Ready" and condition.get("message"):
-            return str(condition["message"])
-    return "it has not said why"
+old_names.restore(__name__)

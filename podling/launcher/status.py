@@ -19,10 +19,9 @@ from podling.launcher.cluster_file import (
     shim_of,
     store_of,
 )
-from podling.launcher.forking import process_lock
+from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.hollow_nodes import HollowNodesState
 from podling.launcher.layout import Layout
-from podling.node.runtime.shim import process_table
 
 ASK_SECONDS = 3.0
 """Longer than a replica takes to find that it has no quorum."""
@@ -83,35 +82,23 @@ class ClusterStatus:
 def observe(layout: Layout) -> ClusterStatus:
     """Ask every replica, and one of them for the nodes; raises ClusterFileError."""
     cluster = cluster_file.load(layout.cluster_file)
-    probe = ApiProbe.of(layout)
+    probe, processes = ApiProbe.of(layout), ClusterProcesses(layout)
     with ThreadPoolExecutor(len(cluster.replicas) + 1) as pool:
-        asked = [pool.submit(_replica, layout, probe, replica) for replica in cluster.replicas]
+        asked = [pool.submit(_replica, processes, probe, replica) for replica in cluster.replicas]
         ready = readiness(cluster, probe, ASK_SECONDS)
         replicas = tuple(future.result() for future in asked)
-    nodes = tuple(_node(layout, node, ready) for node in cluster.nodes)
+    nodes = tuple(_node(processes, node, ready) for node in cluster.nodes)
     hollow = hollow_nodes.observe(layout, cluster)
     grpc_target = addresses.grpc_target(cluster)
     return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow, grpc_target)
 
 
-def is_paused(layout: Layout, name: str) -> bool:
-    """Whether the process was stopped by SIGSTOP."""
-    pid = _pid(layout, name)
-    found = None if pid is None else process_table.stat(pid)
-    return found is not None and found.state == "T"
-
-
-def _pid(layout: Layout, name: str) -> int | None:
-    holder = process_lock.holder(layout.lock(name))
-    return None if holder is None else holder.pid
-
-
-def _replica(layout: Layout, probe: ApiProbe, replica: ReplicaEntry) -> ReplicaState:
-    pids = (_pid(layout, replica.name), _pid(layout, store_of(replica.name)))
+def _replica(processes: ClusterProcesses, probe: ApiProbe, replica: ReplicaEntry) -> ReplicaState:
+    pids = (processes.pid(replica.name), processes.pid(store_of(replica.name)))
     if pids[0] is None:
         return ReplicaState(replica.name, "down", None, None, None, *pids)
     state = ReplicaState(replica.name, "silent", None, None, None, *pids)
-    if is_paused(layout, replica.name):
+    if processes.is_paused(replica.name):
         return dataclasses.replace(state, error="it is paused")
     try:
         with probe.session(ASK_SECONDS) as session:
@@ -137,13 +124,13 @@ def readiness(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, st
     return {meta.name(node): conditions.status_of(node, "Ready") for node in nodes["items"]}
 
 
-def _node(layout: Layout, node: NodeEntry, readiness: dict[str, str]) -> NodeState:
+def _node(processes: ClusterProcesses, node: NodeEntry, readiness: dict[str, str]) -> NodeState:
     return NodeState(
         name=node.name,
         ready=readiness.get(node.name, "Unknown"),
         address=node.address,
-        pid=_pid(layout, node.name),
-        shim_pid=_pid(layout, shim_of(node.name)),
+        pid=processes.pid(node.name),
+        shim_pid=processes.pid(shim_of(node.name)),
     )
 
 

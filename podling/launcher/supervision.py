@@ -27,7 +27,7 @@ KEPT_VARIABLES = (
     "PATH", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy",
     "SSL_CERT_FILE", "SSL_CERT_DIR",
 )  # fmt: skip
-"""A service inherits nothing from the shell; these decide how registries and issuers are reached."""
+"""A service inherits nothing from the shell; these say how other servers are reached."""
 
 UNIT = """\
 # Written by `podling install`.

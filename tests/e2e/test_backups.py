@@ -1,5 +1,6 @@
 """Backups of a cluster, by hand and by schedule."""
 
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -62,3 +63,10 @@ def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
 
     found = cluster_file.load(Layout(podling.root).cluster_file)
     assert ("jane" in found.static_tokens) != new_keys
+
+
+def test_a_backup_of_a_later_format_is_refused(podling: Shell, tmp_path: Path) -> None:
+    (tmp_path / "version").write_text("2\n")
+    with tarfile.open(tmp_path / "later", "w:gz") as archive:
+        archive.add(tmp_path / "version", "version")
+    assert "has format 2" in podling("up", f"--restore={tmp_path / 'later'}", fails=True)

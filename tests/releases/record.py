@@ -88,7 +88,8 @@ def _fill(podling: Release, offered: str, scratch: Path) -> None:
 
 
 def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
-    if member.name.startswith("./logs/") or member.isdev():
+    # An overlay's work directory is the kernel's, and not even its owner can read it.
+    if member.name.startswith("./logs/") or member.name.endswith(".work") or member.isdev():
         return None
     member.uid = member.gid = 0
     member.uname = member.gname = ""

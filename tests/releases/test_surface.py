@@ -9,6 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from podling.cli.main import main
+from podling.launcher.errors import LauncherError
 from tests.releases import RELEASES, surface
 
 ADAPTED = {
@@ -136,9 +137,9 @@ def test_the_launcher_takes_its_old_arguments(tmp_path: Path):
     wanted = local_cluster.Wanted(1, 1, "local")
     for launcher in launchers:
         assert testing.Chaos(launcher, dice=dice)
-        with pytest.raises(local_cluster.LauncherError, match="is a file"):
+        with pytest.raises(LauncherError, match="is a file"):
             launcher.up(wanted=wanted, timeout=1)
-        with pytest.raises(local_cluster.LauncherError, match="is a file"):
+        with pytest.raises(LauncherError, match="is a file"):
             testing.TestCluster(launcher, 0, dice=dice).up(wanted=wanted)
 
 

@@ -109,6 +109,8 @@ class Connection(asyncio.Protocol):
 
     async def _answer(self, call: int, kind: int, arguments: tuple[Any, ...]) -> None:
         try:
+            if kind == Kind.HELLO:
+                _check_version(*arguments)
             result = await self._do(call, kind, *arguments)
             answer, payload = Kind.RESULT, messages.encode(result)
         except StorageError as error:
@@ -144,8 +146,6 @@ class Connection(asyncio.Protocol):
                 await storage.compact(*arguments)
             case Kind.STATUS:
                 return self._service.status()
-            case Kind.HELLO:
-                _check_version(*arguments)
             case Kind.METRICS:
                 return self._service.metrics()
         return None

@@ -17,3 +17,37 @@ def test_systemd_accepts_the_unit_whatever_the_folder_is_called(tmp_path: Path, 
     unit.write_text(supervision.unit(Layout(Path('/srv/100%z "odd')), user=user))
     done = subprocess.run(["systemd-analyze", "verify", unit], capture_output=True, check=False)
     assert b"podling.service" not in done.stdout + done.stderr
+
+
+def test_the_unit_keeps_proxy_and_ca_settings_but_no_password(tmp_path, monkeypatch):
+    layout = Layout(tmp_path)
+    monkeypatch.setenv("HTTPS_PROXY", "http://proxy.example:3128")
+    monkeypatch.setenv("SSL_CERT_FILE", "/etc/own-ca.pem")
+    monkeypatch.setenv("http_proxy", 'http://me:s3"cr$t@proxy.example')
+    unit = supervision.unit(layout, user=False)
+    supervision.save_private_environment(layout)
+    assert 'Environment="HTTPS_PROXY=http://proxy.example:3128"\n' in unit
+    assert 'Environment="SSL_CERT_FILE=/etc/own-ca.pem"\n' in unit
+    assert "me:s3" not in unit
+    assert f"EnvironmentFile={layout.service_environment}\n" in unit
+    assert layout.service_environment.stat().st_mode & 0o077 == 0
+    # systemd reads double quotes as a shell does.
+    script = f'. {layout.service_environment}; printf %s "$http_proxy"'
+    assert (
+        subprocess.check_output(["sh", "-c", script], env={}) == b'http://me:s3"cr$t@proxy.example'
+    )
+
+
+def test_a_copied_directory_does_not_control_the_service_of_the_original(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    original, copy = Layout(tmp_path / "original"), Layout(tmp_path / "copy")
+    unit = supervision.unit_directory(user=True) / "podling.service"
+    unit.parent.mkdir(parents=True)
+    unit.write_text(supervision.unit(original, user=True))
+    for layout in (original, copy):
+        layout.root.mkdir()
+        layout.cluster_file.touch()
+        layout.service.write_text("true --user start podling.service")
+    assert supervision.start_service(original)
+    assert not supervision.start_service(copy)
+    assert supervision.misplaced_service(copy) == unit

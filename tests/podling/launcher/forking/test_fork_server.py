@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.forking import process_lock
+from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
+from podling.launcher.forking.fork_server import PROTOCOL
 from podling.launcher.layout import Layout
 from podling.launcher.waiting import wait_for
 
@@ -52,6 +53,9 @@ class Processes:
 
     def ended(self, name):
         pass
+
+    def prerequisites(self, name):
+        return ["node-1"] if name == "node-2" else []
 
     def load_first(self):
         self.loaded_in = os.getpid()
@@ -112,8 +116,8 @@ def address(layout: Layout, listener: socket.socket) -> Iterator[tuple[str, int]
     """The shared listener's address, with a fork server that serves it."""
     with fork_server(layout, listener):
         yield listener.getsockname()
-        for path in (layout.root / "run").glob("*.lock"):
-            kill(layout, path.stem)
+    for path in (layout.root / "run").glob("*.lock"):
+        kill(layout, path.stem)
 
 
 def kill(layout: Layout, name: str) -> None:
@@ -224,6 +228,48 @@ def test_a_crash_is_written_to_the_log_of_that_process(
     ForkClient(layout).start("crashing")
     log = layout.log("crashing")
     wait_for(lambda: log.exists() and "on purpose" in log.read_text(), 30, lambda: "the log")
+
+
+def pid(layout: Layout, name: str) -> int | None:
+    holder = process_lock.holder(layout.lock(name))
+    return holder and holder.pid
+
+
+def test_a_process_that_crashed_is_started_again_and_one_that_was_killed_is_not(
+    layout: Layout, address: tuple[str, int]
+) -> None:
+    client = ForkClient(layout)
+    killed, terminated, crashed = map(client.start, ("node-1", "node-3", "replica-1"))
+    for name in ("node-1", "node-3"):
+        wait_for((layout.root / f"{name}.listens").exists, 30, lambda: "its start")
+    os.kill(killed, signal.SIGKILL)
+    os.kill(terminated, signal.SIGTERM)
+    os.kill(crashed, signal.SIGUSR1)
+    wait_for(lambda: pid(layout, "replica-1") not in (None, crashed), 30, lambda: "a restart")
+    assert ask(address) == f"replica-1 {pid(layout, 'replica-1')}"
+    assert (pid(layout, "node-1"), pid(layout, "node-3"), client.restarting()) == (None, None, [])
+
+
+def test_a_restart_waits_for_what_the_process_needs(
+    layout: Layout, address: tuple[str, int]
+) -> None:
+    client = ForkClient(layout)
+    for name in ("node-2", "replica-1"):
+        os.kill(client.start(name), signal.SIGUSR1)
+    wait_for(lambda: client.restarting() == ["node-2"], 30, lambda: "node-2 to wait alone")
+    wait_for(lambda: "replica-1" not in client.restarting(), 30, lambda: "the other's restart")
+    assert pid(layout, "node-2") is None
+    client.start("node-1")
+    wait_for(lambda: pid(layout, "node-2"), 30, lambda: "the restart")
+
+
+def test_a_client_of_a_later_protocol_is_refused(layout: Layout, address: tuple[str, int]) -> None:
+    assert fork_client.PROTOCOL == PROTOCOL
+    with socket.socket(socket.AF_UNIX) as connection, layout.reach("forkserver") as path:
+        connection.connect(path)
+        connection.sendall(b'{"op": "exit", "protocol": %d}\n' % (PROTOCOL + 1))
+        assert b"older version" in connection.recv(1000)
+    assert ForkClient(layout).answers()
 
 
 def test_credentials_are_written_by_a_child_that_reports_what_it_did(

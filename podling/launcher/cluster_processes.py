@@ -1,0 +1,58 @@
+"""The running processes of one cluster, found by their lock files: which run, and stopping them."""
+
+import contextlib
+import os
+import signal
+from collections.abc import Callable, Sequence
+
+from podling.launcher.errors import ClusterError
+from podling.launcher.forking import process_lock
+from podling.launcher.layout import Layout
+from podling.launcher.waiting import Deadline, WaitTimeout
+from podling.node.runtime.shim import process_table
+
+TERM_SECONDS = 10.0
+KILL_SECONDS = 60.0
+
+
+class ClusterProcesses:
+    """Long waits are reported to `say`."""
+
+    def __init__(self, layout: Layout, say: Callable[[str], None] | None = None) -> None:
+        self._layout = layout
+        self._say = say
+
+    def pid(self, name: str) -> int | None:
+        """The running process of that name."""
+        holder = process_lock.holder(self._layout.lock(name))
+        return None if holder is None else holder.pid
+
+    def is_paused(self, name: str) -> bool:
+        """Whether it was stopped by SIGSTOP."""
+        pid = self.pid(name)
+        found = None if pid is None else process_table.stat(pid)
+        return found is not None and found.state == "T"
+
+    def running(self) -> list[str]:
+        """Their names, found without `cluster.yaml`, which may be damaged."""
+        locks = (self._layout.root / "run").glob("*.lock")
+        return [path.stem for path in locks if process_lock.holder(path) is not None]
+
+    def stop(self, names: Sequence[str]) -> None:
+        """SIGTERM, then SIGKILL for those still running."""
+        for number, patience in (
+            (signal.SIGTERM, TERM_SECONDS),
+            (signal.SIGKILL, KILL_SECONDS),
+        ):
+            for name in names:
+                if (pid := self.pid(name)) is not None:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, number)
+                        os.kill(pid, signal.SIGCONT)  # a paused process hears nothing else
+            with contextlib.suppress(WaitTimeout):
+                Deadline(patience, self._say).wait_for(
+                    lambda: all(self.pid(name) is None for name in names),
+                    lambda: f"{', '.join(names)} to end",
+                )
+                return
+        raise ClusterError(f"some of {', '.join(names)} do not end, even when killed")

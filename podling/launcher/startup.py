@@ -1,0 +1,136 @@
+"""The last step of `podling up`: start the missing processes, and wait until all are Ready."""
+
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from podling.kube.objects import conditions, meta
+from podling.launcher import cluster_file, hollow_nodes
+from podling.launcher.api_probe import ApiProbe, ProbeError
+from podling.launcher.cluster_file import Cluster
+from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.errors import ClusterError
+from podling.launcher.forking import process_logs
+from podling.launcher.forking.fork_client import ForkClient
+from podling.launcher.layout import Layout
+from podling.launcher.machines import membership
+from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout
+
+PROBE_SECONDS = 10.0
+
+
+@dataclass(frozen=True, slots=True)
+class StartedProcess:
+    """A process that was started just now."""
+
+    pid: int
+    log_offset: int
+    """Where in its log this life begins."""
+
+
+class Startup:
+    """Needs a fork server that answers; progress is reported to `say`."""
+
+    def __init__(self, layout: Layout, cluster: Cluster, say: Callable[[str], None]) -> None:
+        self._layout = layout
+        self._cluster = cluster
+        self._say = say
+        self._fork = ForkClient(layout)
+        self._processes = ClusterProcesses(layout, say)
+        self._started: dict[str, StartedProcess] = {}
+
+    def _start_missing(self) -> None:
+        """Start what neither runs nor was started before, and fail if that has ended."""
+        missing = [
+            name for name in self._cluster.process_names if self._processes.pid(name) is None
+        ]
+        new = [name for name in missing if name not in self._started]
+        if new:
+            self._say(f"starting {', '.join(new)}")
+        for name in new:
+            said_before = process_logs.end_of(self._layout, name)
+            self._started[name] = StartedProcess(self._fork.start(name), said_before)
+        self._check_alive()
+
+    def run(self, deadline: Deadline) -> None:
+        """Raises ClusterError if a process ends, or at the deadline."""
+        cluster, waiting_for = self._cluster, "the processes to start"
+
+        def ready() -> bool:
+            nonlocal waiting_for
+            # Looked at again each time: what was just killed may still have been there before.
+            self._start_missing()
+            self._check_not_paused()
+            if cluster.hollow_nodes and not hollow_nodes.are_ready(self._layout):
+                waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
+                return False
+            try:
+                if cluster.machine is not None:
+                    membership.check_served(session, cluster)
+                for replica in cluster.replicas:
+                    session.get(replica.address, replica.api_port, "/readyz")
+                nodes = session.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
+                unready = unready_nodes(nodes, [node.name for node in cluster.nodes])
+                if cluster.established and not unready:
+                    # A node's condition may be older than this life of it.
+                    for node in cluster.nodes:
+                        session.get(node.address, node.kubelet_port, "/healthz")
+            except ProbeError as error:
+                waiting_for = f"the cluster to serve ({error})"
+                return False
+            self._register_again([n for n, why in unready.items() if not why])
+            waiting_for = ", ".join(f"{n} to be Ready ({why})" for n, why in unready.items())
+            return not unready
+
+        self._start_missing()
+        self._say("waiting until all is Ready")
+        logs = self._layout.log("*")
+        patience = min(PROBE_SECONDS, max(1.0, deadline.remaining))
+        try:
+            with ApiProbe.of(self._layout).session(patience) as session:
+                interval = 0.2 if cluster.machine else POLL_SECONDS
+                deadline.wait_for(ready, lambda: f"{waiting_for}; the logs are {logs}", interval)
+        except WaitTimeout as error:
+            self._check_alive()  # One may have ended during the last probe.
+            raise ClusterError(str(error)) from None
+
+    def _register_again(self, deleted: Sequence[str]) -> None:
+        """An agent registers its node when it starts; the pods are its shim's and go on."""
+        for name in deleted:
+            if name not in self._started:
+                self._say(f"{name} was deleted from the cluster: its agent registers it again")
+                self._processes.stop([name])
+
+    def _check_alive(self) -> None:
+        for name, process in self._started.items():
+            try:
+                os.kill(process.pid, 0)
+            except ProcessLookupError:
+                why = process_logs.reason(self._layout, name, process.log_offset)
+                raise ClusterError(f"{name} ended at once:\n{why}") from None
+
+    def _check_not_paused(self) -> None:
+        paused = [name for name in self._cluster.process_names if self._processes.is_paused(name)]
+        if paused:
+            raise ClusterError(
+                f"{', '.join(paused)} cannot become Ready while paused: "
+                f"podling chaos resume {cluster_file.member_of(paused[0])}"
+            )
+
+
+def unready_nodes(node_list: Any, wanted: Sequence[str]) -> dict[str, str]:
+    """Those of the `wanted` names that are not Ready in a NodeList, and why: "" if not there."""
+    nodes = {meta.name(node): node for node in node_list["items"]}
+    return {
+        name: _complaint(nodes[name]) if name in nodes else ""
+        for name in wanted
+        if name not in nodes or conditions.status_of(nodes[name], "Ready") != conditions.TRUE
+    }
+
+
+def _complaint(node: Any) -> str:
+    for condition in node.get("status", {}).get("conditions", ()):
+        if condition["type"] == "Ready" and condition.get("message"):
+            return str(condition["message"])
+    return "it has not said why"

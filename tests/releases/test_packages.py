@@ -1,0 +1,121 @@
+"""What `pip install` gets is whole, and has a version that rises with every commit."""
+
+import shutil
+import subprocess
+import sys
+import tarfile
+import zipfile
+from pathlib import Path
+
+import pytest
+
+import podling
+from podling import version
+from tests.e2e.waiting import eventually
+from tests.node.images import made_images
+
+ROOT = Path(__file__).resolve().parents[2]
+SYSTEM_PYTHON = "/usr/bin/python3"
+"""On Debian 12 that is 3.11.2, which lacks some of what later 3.11 releases have."""
+
+
+def run(*command, cwd=None):
+    done = subprocess.run(command, cwd=cwd, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def build(source, target, directory):
+    run(sys.executable, "-m", "hatchling", "build", "-t", target, "-d", directory, cwd=source)
+    (built,) = directory.iterdir()
+    return built
+
+
+@pytest.fixture(scope="module")
+def wheel(tmp_path_factory):
+    """Built from the sdist, as `python -m build` does."""
+    scratch = tmp_path_factory.mktemp("packages")
+    with tarfile.open(build(ROOT, "sdist", scratch / "sdist")) as sdist:
+        run("tar", "-xzf", sdist.name, "-C", scratch)
+    (source,) = scratch.glob("podling-*")
+    return build(source, "wheel", scratch / "wheel")
+
+
+def test_the_wheel_of_the_sdist_has_every_file_and_the_version(wheel):
+    floors = ("aiokit", "kube", "controlplane", "node", "proxy")
+    tracked = {f"podling/{name}" for name in run("git", "ls-files", *floors, cwd=ROOT).split()}
+    tracked |= set(run("git", "ls-files", "podling", cwd=ROOT).split())
+    with zipfile.ZipFile(wheel) as archive:
+        assert tracked - set(archive.namelist()) == {f"podling/{name}" for name in floors}
+        assert archive.read("podling/VERSION").decode().strip() == podling.__version__
+        assert b"service Objects" in archive.read("podling/controlplane/clusterpb/cluster.proto")
+    assert wheel.name.startswith(f"podling-{podling.__version__}-")
+
+
+def test_the_version_rises_with_every_commit(tmp_path):
+    def git(*arguments):
+        run("git", "-c", "user.name=a", "-c", "user.email=a@example.com", *arguments, cwd=tmp_path)
+
+    def current(checkout=tmp_path):
+        code = "import runpy; print(runpy.run_path('podling/version.py')['current']())"
+        return run(sys.executable, "-c", code, cwd=checkout).strip()
+
+    (tmp_path / "podling").mkdir()
+    shutil.copy(version.__file__, tmp_path / "podling")
+    assert current() == "0.2.0"
+    git("init")
+    git("add", ".")
+    for number in (1, 2):
+        git("commit", "--allow-empty", "-m", "more")
+        assert current() == f"0.2.{number}"
+    git("clone", "--depth=1", tmp_path.as_uri(), "shallow")
+    assert current(tmp_path / "shallow").startswith("0.2.0+g")
+
+
+def runs_a_pod(python, directory):
+    """In a directory far from the checkout, with a Podling that is not the checkout's."""
+    found = run(python, "-I", "-c", "import podling; print(podling.__file__)", cwd=directory)
+    assert Path(found.strip()).is_relative_to(directory)
+
+    def command(*arguments):
+        return run(python, "-I", "-m", "podling", "--dir", "c", *arguments, cwd=directory)
+
+    assert podling.__version__ in command("--version")
+    assert "simulate" in command("--help")
+    try:
+        command("up", "--replicas=1", "--nodes=1")
+        command("kubectl", "run", "p", "--image=busybox", "--restart=Never", "--", "echo", "ran")
+        phase = ("kubectl", "get", "pod", "p", "-o", "jsonpath={.status.phase}")
+        eventually(lambda: command(*phase) == "Succeeded", 90, lambda: command(*phase))
+        assert command("kubectl", "logs", "p") == "ran\n"
+    finally:
+        command("down", "--purge")
+
+
+@pytest.mark.e2e
+def test_the_wheel_runs_a_pod(wheel, tmp_path):
+    """It borrows the dependencies of the tests, so that nothing is downloaded."""
+    run(sys.executable, "-m", "venv", "--without-pip", tmp_path / "venv")
+    (packages,) = tmp_path.glob("venv/lib/*/site-packages")
+    with zipfile.ZipFile(wheel) as archive:
+        archive.extractall(packages)
+    (packages / "borrowed.pth").write_text(f"{Path(pytest.__file__).parents[1]}\n")
+    (tmp_path / "venv/bin/kubectl").symlink_to(Path(sys.executable).with_name("kubectl"))
+    runs_a_pod(tmp_path / "venv/bin/python", tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("source", ["wheel", "git"])
+def test_pip_installs_it_for_the_python_of_the_system(wheel, tmp_path, source):
+    check = [SYSTEM_PYTHON, "-c", "import sys, ensurepip; sys.exit(sys.version_info < (3, 11))"]
+    usable = Path(SYSTEM_PYTHON).exists() and not subprocess.call(check)
+    run(SYSTEM_PYTHON if usable else sys.executable, "-m", "venv", tmp_path / "venv")
+    python = tmp_path / "venv/bin/python"
+    url = wheel.as_uri() if source == "wheel" else f"git+{ROOT.as_uri()}"
+    run(python, "-m", "pip", "install", "-c", ROOT / "constraints.txt", f"podling[kubectl] @ {url}")
+    runs_a_pod(python, tmp_path)
+    made_images.write_layout(tmp_path / "layout", {"a:1": made_images.image([])})
+    run("tar", "-cf", "image.tar", "-C", "layout", ".", cwd=tmp_path)
+    load = ("--dir", "c", "image", "load", "image.tar")
+    assert "a:1" in run(python, "-m", "podling", *load, cwd=tmp_path)
