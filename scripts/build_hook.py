@@ -1,4 +1,4 @@
-"""Hatch build hook: writes the version into sdists and wheels (see `podling/version.py`)."""
+"""Hatch build hook: adds the version and the gRPC API's `.proto` file to sdists and wheels."""
 
 import tempfile
 from pathlib import Path
@@ -6,18 +6,21 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-TARGET = "podling/VERSION"
+VERSION = "podling/VERSION"
+"""`podling/version.py` reads it."""
+PROTO = "podling/controlplane/clusterpb/cluster.proto"
 
 
-class VersionFile(BuildHookInterface):
-    """Adds the file without writing into the checkout, whose version must keep following git."""
+class AddedFiles(BuildHookInterface):
+    """Writes nothing into the checkout, whose version must keep following git."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory()
-        if version != "editable" and not Path(self.root, TARGET).exists():
+        is_sdist = Path(self.root, VERSION).exists()
+        if version != "editable" and not is_sdist:
             source = Path(self._scratch.name, "VERSION")
             source.write_text(f"{self.metadata.version}\n")
-            build_data["force_include"][str(source)] = TARGET
+            build_data["force_include"] |= {str(source): VERSION, f"proto/{PROTO}": PROTO}
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._scratch.cleanup()

@@ -32,6 +32,7 @@ KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
         "LocalCluster.__init__": {"dice": "rng"},
         "LocalCluster.up": {"wanted": "spec"},
     },
+    "podling.launcher.status": {"NodeState.__init__": {"launcher_pid": "shim_pid"}},
     "podling.testing.cluster": {
         "TestCluster.__init__": {"dice": "rng"},
         "TestCluster.up": {"wanted": "spec"},

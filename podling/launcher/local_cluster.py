@@ -91,7 +91,7 @@ class LocalCluster:
         deadline = Deadline(timeout, self._say)
         path = spec.scheduler_config
         profiles = scheduler_config.read(Path(path), self._say) if path else None
-        if self.pid(fork_client.NAME) is None:
+        if not self.layout.lock(fork_client.NAME).exists():
             strays.check_none(self.layout)
         if self.layout.cluster_file.exists():
             self.layout.check_owner()

@@ -21,6 +21,7 @@ ADAPTED = {
     "podling.launcher.chaos:Chaos",
     "podling.launcher.local_cluster:LocalCluster",
     "podling.launcher.local_cluster:LocalCluster.up",
+    "podling.launcher.status:NodeState",
     "podling.testing.cluster:TestCluster",
     "podling.testing.cluster:TestCluster.up",
 }
@@ -134,6 +135,8 @@ def test_the_launcher_takes_its_old_arguments(tmp_path: Path):
         local_cluster.LocalCluster(layout=layout, clock=float, dice=dice, say=print),
         local_cluster.LocalCluster(layout, dice, print),
     ]
+    status = importlib.import_module("podling.launcher.status")
+    assert status.NodeState("n", "True", "127.0.0.1", 1, launcher_pid=2).launcher_pid == 2
     wanted = local_cluster.Wanted(1, 1, "local")
     for launcher in launchers:
         assert testing.Chaos(launcher, dice=dice)

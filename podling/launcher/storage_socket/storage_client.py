@@ -171,8 +171,9 @@ class StorageClient:
                 await loop.create_unix_connection(lambda: self._calls, self._path)
                 break
             await asyncio.sleep(self._backoff.next())
-        await self._calls.call(Kind.HELLO, (messages.VERSION,))
-        self._listens.set()
+        self._listens.set()  # Those who wait for this run only after HELLO is sent.
+        with suppress(ConnectionError, TimeoutError, Unavailable):  # Other calls report these.
+            await self._calls.call(Kind.HELLO, (messages.VERSION,))
 
     def _lost(self) -> None:
         if not self._stopped:

@@ -105,12 +105,22 @@ class Connection(asyncio.Protocol):
                 log.error("closing a connection that speaks another protocol: %r", error)
                 self._transport.abort()
                 return
+            if kind == Kind.HELLO and arguments != (messages.VERSION,):
+                self._refuse_version(call, *arguments)
+                return
             self._calls.spawn(self._answer(call, kind, arguments), name="call")
+
+    def _refuse_version(self, call: int, version: int) -> None:
+        error = StorageError(
+            f"the store speaks version {messages.VERSION} of its protocol, not {version}: it runs "
+            "another version of Podling. Restart both with: podling up"
+        )
+        log.error("%s", error)
+        self._transport.write(messages.frame(call, Kind.ERROR, messages.refusal(error)))
+        self._transport.close()
 
     async def _answer(self, call: int, kind: int, arguments: tuple[Any, ...]) -> None:
         try:
-            if kind == Kind.HELLO:
-                _check_version(*arguments)
             result = await self._do(call, kind, *arguments)
             answer, payload = Kind.RESULT, messages.encode(result)
         except StorageError as error:
@@ -172,14 +182,6 @@ class Connection(asyncio.Protocol):
         self._writer.write(call, Kind.PART, messages.encode(part))
         await asyncio.sleep(0)
         await self._writable.wait()
-
-
-def _check_version(version: int) -> None:
-    if version != messages.VERSION:
-        raise StorageError(
-            f"the store speaks version {messages.VERSION} of its protocol, not {version}: it runs "
-            "another version of Podling. Restart both with: podling up"
-        )
 
 
 def split(kvs: Sequence[KeyValue]) -> Iterator[Sequence[KeyValue]]:

@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 from podling.controlplane.store.store_server import StoreServer
 from podling.launcher.programs.embedded_storage import EmbeddedStorage
+from podling.launcher.storage_socket import messages
 from podling.launcher.storage_socket.messages import PART_BYTES
 from podling.launcher.storage_socket.storage_client import StorageClient, StoreGone
 from podling.launcher.storage_socket.storage_server import Service, StorageServer
@@ -168,3 +169,11 @@ async def test_who_speaks_another_protocol_is_cut_off(link: Link, tmp_path: Path
     writer.close()
     client = await link.client()
     assert (await client.get(b"a")).kv is None
+
+
+async def test_a_client_of_another_version_is_told_so(link: Link, tmp_path: Path) -> None:
+    await link.server.start()
+    reader, writer = await asyncio.open_unix_connection(str(tmp_path / "store.sock"))
+    writer.write(messages.frame(1, messages.Kind.HELLO, messages.encode([messages.VERSION + 1])))
+    assert b"another version of Podling" in await reader.read()
+    writer.close()
