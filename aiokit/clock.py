@@ -3,7 +3,8 @@
 The event loop is the clock of asynchronous code (`loop.time()`, `asyncio.sleep`); pure code is
 handed `now`. Wall time is only for what people and other machines read: timestamps in objects,
 certificates and logs. Code that prints one takes a `WallClock` in the constructor, so that a
-simulation can hand in its own.
+simulation can hand in its own. It may jump either way: nothing is ordered or delayed by it, and
+what is due at a wall time is checked again after a jump (`clock_jumps`).
 """
 
 import time

@@ -91,6 +91,9 @@ class Controller(ABC):
         await self._subscriptions.add(self.owners, self._owner_changed)
         await self._reconciler.start()
 
+    def clock_jumped(self) -> None:
+        self._reconciler.expedite()
+
     async def stop(self) -> None:
         self._subscriptions.end()
         await self._reconciler.stop()

@@ -13,7 +13,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
+from typing import Protocol, runtime_checkable
 
+from podling.aiokit import clock_jumps
 from podling.aiokit.components import Component
 from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.apps.daemonset import DaemonSetController
@@ -83,6 +85,14 @@ log = logging.getLogger(__name__)
 Named = Iterator[tuple[str, Component]]
 
 
+@runtime_checkable
+class WallTimed(Protocol):
+    """A controller that waits for wall times, such as schedules, deadlines and TTLs."""
+
+    def clock_jumped(self) -> None:
+        """Compute all waits again."""
+
+
 @dataclass(frozen=True, slots=True)
 class ControllerConfig:
     """Named after kube-controller-manager's flags; all times in seconds."""
@@ -122,6 +132,8 @@ class ControllerConfig:
     discovery_period: float = PERIOD
     concurrent_syncs: int = 5
     """Keys that each controller works on at a time."""
+    clock_check_period: float = clock_jumps.INTERVAL
+    """How soon a jump of the wall clock is noticed."""
 
 
 class ControllerManager:
@@ -159,6 +171,14 @@ class ControllerManager:
     async def lead(self) -> None:
         """Be the one that acts; returns only by being cancelled."""
         controllers = self._build()
+        timed = [each for each in controllers if isinstance(each, WallTimed)]
+
+        def jumped() -> None:
+            for controller in timed:
+                controller.clock_jumped()
+
+        period = self._config.clock_check_period
+        controllers.insert(0, clock_jumps.ClockJumps(self._context.clock, jumped, period))
         await self._context.informers.wait_synced()
         started: list[Component] = []
         try:

@@ -41,6 +41,11 @@ class AsyncWorkQueue:
         self._set_timer()
         return seconds
 
+    def expedite(self) -> None:
+        """See `WorkQueue.expedite`."""
+        self._queue.expedite()
+        self._wake()
+
     def forget(self, key: str) -> None:
         self._queue.forget(key)
 

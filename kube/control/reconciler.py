@@ -80,6 +80,10 @@ class Reconciler:
         """Look at `key` in `seconds`, or earlier if that was agreed already."""
         self._queue.add_after(key, seconds)
 
+    def expedite(self) -> None:
+        """Look at all delayed keys now, because their delays may be wrong after a clock jump."""
+        self._queue.expedite()
+
     def pace(self, key: str, objects: int) -> None:
         """From `reconcile`: `key` has this many objects, and so rests before it is taken again.
 

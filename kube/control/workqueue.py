@@ -78,6 +78,12 @@ class WorkQueue:
                 del self._due[key]
                 self.add(key)
 
+    def expedite(self) -> None:
+        """Make all delayed keys ready now, and repeat the work that is under way."""
+        self.advance(float("inf"))
+        for key in sorted(self._processing):
+            self.add(key)
+
     def pop(self) -> str | None:
         """The next key to work on, or None; the caller must call `done` for it."""
         if not self._ready:

@@ -17,6 +17,7 @@ from random import Random
 
 from prometheus_client import CollectorRegistry
 
+from podling.aiokit import clock_jumps
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.aiokit.low_ports import actual_port
@@ -144,12 +145,15 @@ class Kubelet:
         self._api = self._node_api(metrics)
         self._node = self._node_status()
         self._lease = self._node_lease()
-        self._images = ImageCollector(config.image_gc, self._runtime, self._cache, clock)
+        self._images = ImageCollector(config.image_gc, self._runtime, self._cache)
         self._evictions = EvictionManager(
             config, self._pods, self._stats, self._images, self._recorder
         )
         self.shutdown = NodeShutdown(config.shutdown, self._pods, settings, self._node.changed)
         self.halt = NodeHalt(self._pods, settings)
+        # A process may hold thousands of hollow nodes.
+        period = config.lease_renew_interval if config.hollow else clock_jumps.INTERVAL
+        self._jumps = clock_jumps.ClockJumps(clock, self._pods.clock_jumped, period)
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
 
@@ -169,6 +173,7 @@ class Kubelet:
         self._facts.pod_pids_limit = self._config.pod_pids_limit
         self._facts.cgroup_parent = self._config.cgroup_parent
         self._facts.seccomp_directory = str(self._config.root_directory / "seccomp")
+        await self._jumps.start()
         await self._prober.start()
         await self._events.start()
         await self._recorder.start()
@@ -184,6 +189,7 @@ class Kubelet:
 
     async def stop(self) -> None:
         await self._tasks.close()
+        await self._jumps.stop()
         await self._lease.stop()
         await self._api.stop()
         await self._pods.stop()
@@ -401,7 +407,6 @@ class Kubelet:
         return RuntimeEvents(
             self._runtime,
             self._cache,
-            self._clock,
             Backoff(first=0.05, cap=5.0, rng=self._rng),
             self._runtime_changed,
             relist_interval=self._config.relist_interval,

@@ -447,6 +447,8 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             reader.put_nowait(event)
 
     def _now(self) -> int:
-        """Nanoseconds since the epoch, never the same twice."""
-        self._last_time = max(self._last_time + 1, int(self._clock() * 1e9))
+        """Nanoseconds since the epoch. They rise with each call, unless the clock is set back."""
+        now = int(self._clock() * 1e9)
+        stood_still = 0 <= self._last_time - now < 10**9
+        self._last_time = self._last_time + 1 if stood_still else now
         return self._last_time

@@ -14,6 +14,8 @@ CAP = 600.0
 """Seconds."""
 DOUBLINGS = 20
 """After so many, any first delay has reached CAP."""
+SKEW = 60.0
+"""Seconds. A time further in the future was recorded before the clock was set back."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,10 +26,11 @@ class Streak:
     """By the pod's uid, when it failed; like `succeeded`, in seconds since the Unix epoch."""
     succeeded: float = 0.0
 
-    def including(self, tally: Tally) -> "Streak":
+    def including(self, tally: Tally, now: float) -> "Streak":
         """With the pods that there are now."""
         done = (pod for pod in tally.pods if pod_state.phase(pod) == "Succeeded")
-        succeeded = max([self.succeeded, *map(pod_state.finished_at, done)])
+        successes = (self.succeeded, *map(pod_state.finished_at, done))
+        succeeded = max((time for time in successes if time <= now + SKEW), default=0.0)
         # Those that were counted tell a new leader of the streak. Deleted ones may be surplus.
         counted = (pod for pod in tally.pods if tally.is_failed(pod) and not meta.is_deleting(pod))
         seen = {meta.uid(pod): pod_state.finished_at(pod) for pod in (*counted, *tally.failed)}
@@ -37,11 +40,12 @@ class Streak:
 
     def wait(self, now: float, backoff: float) -> float:
         """See `remaining`."""
-        return remaining(len(self.failures), max(self.failures.values(), default=0.0), now, backoff)
+        last = max((time for time in self.failures.values() if time <= now + SKEW), default=0.0)
+        return remaining(len(self.failures), last, now, backoff)
 
 
 def remaining(failures: int, last: float, now: float, backoff: float) -> float:
     """Seconds until the next pod: `backoff` after the `last` failure, doubled for each earlier."""
-    if not failures:
+    if not failures or last > now + SKEW:
         return 0.0
     return max(0.0, last + min(CAP, backoff * 2.0 ** min(failures - 1, DOUBLINGS)) - now)

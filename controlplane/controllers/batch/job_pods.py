@@ -86,7 +86,7 @@ def plan_job(
     """
     tally = Tally(job, pods)
     status = _begun(job, now)
-    plan = JobPlan(status, streak.including(tally))
+    plan = JobPlan(status, streak.including(tally, now))
     end = _early_end(job, tally, now)
     if end is not None:
         plan.delete = list(tally.active)

@@ -97,6 +97,9 @@ class ClusterInfoController:
         self._reconciler.enqueue(self._key)
         await self._reconciler.start()
 
+    def clock_jumped(self) -> None:
+        self._reconciler.expedite()
+
     async def stop(self) -> None:
         self._subscriptions.end()
         await self._reconciler.stop()

@@ -6,6 +6,7 @@ machine that may never come back. If the node does come back, its agent stops wh
 run. Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 """
 
+import asyncio
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import pod_disruption, pod_state
@@ -76,7 +77,8 @@ class TaintEvictionController:
         self._pods.add_index(NODE_INDEX, by_node)
         #: Nodes whose taints evict.
         self._evicting: set[str] = set()
-        #: When each pod that is to leave was first found to stand on such a node.
+        #: When each pod that is to leave was first found to stand on such a node, by the
+        #: monotonic clock.
         self._noticed: dict[str, float] = {}
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers
@@ -87,6 +89,9 @@ class TaintEvictionController:
         await self._subscriptions.add(self._nodes, self._node_changed)
         await self._subscriptions.add(self._pods, self._pod_changed)
         await self._reconciler.start()
+
+    def clock_jumped(self) -> None:
+        self._reconciler.expedite()
 
     async def stop(self) -> None:
         self._subscriptions.end()
@@ -116,7 +121,8 @@ class TaintEvictionController:
         now = self._context.clock()
         eviction = None
         if pod is not None and node is not None:
-            noticed = self._noticed.setdefault(key, now)
+            steady = asyncio.get_running_loop().time()
+            noticed = now - (steady - self._noticed.setdefault(key, steady))
             eviction = plan_eviction(pod, node, now, noticed, partitions=self._partitions)
         if pod is None or eviction is None:
             self._noticed.pop(key, None)

@@ -85,13 +85,15 @@ def eviction_time(
     that `arrived` after a taint counts from then.
     """
     times = []
+    # A timestamp after `noticed` was written before the clock was set back.
+    arrived = min(arrived, noticed)
     for taint in evicting:
         matching = [one for one in tolerations if one.tolerates(taint)]
         seconds = [one.seconds for one in matching if one.seconds is not None] if matching else [0]
         if not seconds:
             continue
         added = taint.get("timeAdded")
-        since = timestamps.parse_time(added) if added else noticed
+        since = min(timestamps.parse_time(added), noticed) if added else noticed
         if added and arrived > since:
             times.append(arrived + max(SHORTEST_STAY, min(seconds)))
         else:

@@ -1,16 +1,24 @@
 """The newest that is known of every pod in the runtime. Pure.
 
-It is fed by events, by the responses to our own calls and by lists, which may arrive out of order;
-every snapshot says when it was taken, and of two the later one counts.
+It is fed by events, by the responses to our own calls and by lists, which may arrive out of order.
+A response is newer than all that was known when its call began, and a container's state only moves
+forward. Only where neither decides does the later timestamp count, since the clock may be set back.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from podling.node.kubelet.planning.runtime_status import Container, PodRuntime, Sandbox, order
+from podling.node.kubelet.planning.runtime_status import (
+    Container,
+    ContainerState,
+    PodRuntime,
+    Sandbox,
+    order,
+)
 
 REMEMBERED = 1000
 """Removed sandboxes whose late events are still recognised as late."""
+_PROGRESS = {ContainerState.CREATED: 0, ContainerState.RUNNING: 1, ContainerState.EXITED: 2}
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +33,13 @@ class Snapshot:
     taken_at: int
     """Nanoseconds since the epoch, by the runtime's clock; compared with other snapshots only."""
 
+    def is_ahead_of(self, other: "Snapshot") -> bool:
+        """Whether the sandbox or a container that both have is further along in its life here."""
+        before = {each.id: _PROGRESS.get(each.state, 2) for each in other.containers}
+        return (other.sandbox.ready and not self.sandbox.ready) or any(
+            _PROGRESS.get(each.state, 0) > before.get(each.id, 2) for each in self.containers
+        )
+
 
 @dataclass(slots=True)
 class RuntimeCache:
@@ -33,6 +48,10 @@ class RuntimeCache:
     _snapshots: dict[str, Snapshot] = field(default_factory=dict)
     _by_pod: dict[str, set[str]] = field(default_factory=dict)
     _removed: dict[str, None] = field(default_factory=dict)
+    _versions: dict[str, int] = field(default_factory=dict)
+    """The `version` at which each sandbox's snapshot was stored."""
+    version: int = 0
+    """Counts the snapshots stored so far."""
 
     def uids(self) -> list[str]:
         return list(self._by_pod)
@@ -54,14 +73,19 @@ class RuntimeCache:
         first = snapshots[0]
         return PodRuntime(uid, first.namespace, first.name, sandboxes, containers)
 
-    def apply(self, snapshot: Snapshot) -> bool:
-        """Take a snapshot; whether it says anything new."""
+    def apply(self, snapshot: Snapshot, asked_at: int = 0) -> bool:
+        """Take a snapshot; whether it says anything new.
+
+        `asked_at`: for the response to a call, the `version` from before that call.
+        """
         sandbox_id = snapshot.sandbox.id
         if sandbox_id in self._removed:
             return False
         old = self._snapshots.get(sandbox_id)
-        if old is not None and snapshot.taken_at < old.taken_at:
+        if old is not None and self._versions[sandbox_id] > asked_at and _is_stale(snapshot, old):
             return False
+        self.version += 1
+        self._versions[sandbox_id] = self.version
         self._snapshots[sandbox_id] = snapshot
         self._by_pod.setdefault(snapshot.uid, set()).add(sandbox_id)
         return (
@@ -78,6 +102,7 @@ class RuntimeCache:
         snapshot = self._snapshots.pop(sandbox_id, None)
         if snapshot is None:
             return None
+        del self._versions[sandbox_id]
         ids = self._by_pod[snapshot.uid]
         ids.discard(sandbox_id)
         if not ids:
@@ -85,7 +110,7 @@ class RuntimeCache:
         return snapshot.uid
 
     def replace(self, snapshots: Iterable[Snapshot], listed_at: int) -> set[str]:
-        """Take a whole list, begun at `listed_at`; returns the uids of pods that changed.
+        """Take a whole list, begun at version `listed_at`; returns the uids of pods that changed.
 
         A sandbox missing from it is gone, unless it was made after the list was begun.
         """
@@ -93,10 +118,16 @@ class RuntimeCache:
         listed: set[str] = set()
         for snapshot in snapshots:
             listed.add(snapshot.sandbox.id)
-            if self.apply(snapshot):
+            if self.apply(snapshot, listed_at):
                 changed.add(snapshot.uid)
         for sandbox_id, snapshot in list(self._snapshots.items()):
-            if sandbox_id not in listed and snapshot.taken_at < listed_at:
+            if sandbox_id not in listed and self._versions[sandbox_id] <= listed_at:
                 self.remove(sandbox_id)
                 changed.add(snapshot.uid)
         return changed
+
+
+def _is_stale(snapshot: Snapshot, known: Snapshot) -> bool:
+    if snapshot.is_ahead_of(known):
+        return False
+    return known.is_ahead_of(snapshot) or snapshot.taken_at < known.taken_at

@@ -12,7 +12,6 @@ from collections.abc import Callable
 from contextlib import aclosing
 
 from podling.aiokit.backoff import Backoff
-from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
@@ -30,7 +29,6 @@ class RuntimeEvents:
         self,
         client: RuntimeClient,
         cache: RuntimeCache,
-        clock: WallClock,
         backoff: Backoff,
         changed: Callable[[str], None],
         *,
@@ -38,7 +36,6 @@ class RuntimeEvents:
     ) -> None:
         self._client = client
         self._cache = cache
-        self._clock = clock
         self._backoff = backoff
         self._changed = changed
         self._interval = relist_interval
@@ -57,12 +54,13 @@ class RuntimeEvents:
 
     async def refresh(self, sandbox_id: str) -> None:
         """Look at one sandbox now, after a call that changed it."""
+        began = self._cache.version
         snapshot = await self._client.snapshot(sandbox_id)
         if snapshot is None:
             uid = self._cache.remove(sandbox_id)
             if uid is not None:
                 self._changed(uid)
-        elif self._cache.apply(snapshot):
+        elif self._cache.apply(snapshot, began):
             self._changed(snapshot.uid)
 
     async def _follow(self) -> None:
@@ -115,7 +113,7 @@ class RuntimeEvents:
                 self._relist_now.set()
 
     async def _relist(self) -> None:
-        began = int(self._clock() * 1e9)
+        began = self._cache.version
         ids = await self._client.list_sandboxes()
         snapshots = [await self._client.snapshot(sandbox_id) for sandbox_id in ids]
         found = [snapshot for snapshot in snapshots if snapshot is not None]

@@ -10,7 +10,6 @@ import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from podling.aiokit.clock import WallClock
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
@@ -46,13 +45,10 @@ def removals(
 class ImageCollector:
     """Remembers when each image was last in use; a new kubelet takes all for just used."""
 
-    def __init__(
-        self, policy: ImagePolicy, runtime: RuntimeClient, cache: RuntimeCache, clock: WallClock
-    ) -> None:
+    def __init__(self, policy: ImagePolicy, runtime: RuntimeClient, cache: RuntimeCache) -> None:
         self._policy = policy
         self._runtime = runtime
         self._cache = cache
-        self._clock = clock
         self._last_used: dict[str, float] = {}
         self._directory = ""
 
@@ -76,7 +72,7 @@ class ImageCollector:
     async def collect(self, excess: float) -> int:
         """Try to free this many bytes; returns how many were. Raises RuntimeCallError."""
         images = [image for image in await self._runtime.images() if not image.pinned]
-        now = self._clock()
+        now = asyncio.get_running_loop().time()
         used = {
             name
             for each in self._cache.containers()

@@ -99,7 +99,7 @@ class PodPlan:
 
 
 def plan(view: PodView, now: float) -> PodPlan:
-    """Decide the next actions; `now` in seconds since the epoch."""
+    """Decide the next actions; `now` is by the monotonic clock."""
     result = PodPlan(remove=_leftovers(view))
     if view.stop_reason is not None or _is_over(view):
         _stop(view, result)
@@ -308,8 +308,9 @@ def _check_running(view: PodView, spec: Object, current: Container, result: PodP
 def _backs_off(view: PodView, current: Container, now: float, result: PodPlan) -> bool:
     """Whether a container that has ended must wait out its crash-loop delay."""
     name = current.name
-    delay = view.history.delay(name, current.finished_at)
-    remaining = current.finished_at + delay - now
+    ended_at = view.timeline.finished(current)
+    delay = view.history.delay(name, ended_at, current.attempt)
+    remaining = ended_at + delay - now if delay else 0.0
     if remaining > 0:
         pod = f"{meta.name(view.pod)}_{meta.namespace(view.pod)}({meta.uid(view.pod)})"
         message = f"back-off {_duration(delay)} restarting failed container={name} pod={pod}"

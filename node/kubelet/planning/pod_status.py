@@ -24,6 +24,8 @@ from podling.node.kubelet.planning.runtime_status import PodRuntime
 
 ISOLATED = "podling.io/Isolated"
 """A condition whose reason is the pod's isolation level."""
+SKEW = 2.0
+"""Seconds that a timestamp may be ahead of this node's clock."""
 DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"
 
 
@@ -181,12 +183,12 @@ def _conditions(
     for kind, (holds, reason, message) in wanted:
         entry: Object = {"type": kind, "status": "True" if holds else "False"}
         old = before.get(kind)
-        same = old is not None and old.get("status") == entry["status"]
-        entry["lastTransitionTime"] = (
-            old["lastTransitionTime"]
-            if old is not None and same and old.get("lastTransitionTime")
-            else format_time(now)
+        since = (
+            old.get("lastTransitionTime") if old and old.get("status") == entry["status"] else ""
         )
+        # After the clock was set back, minReadySeconds must not count from a time in the future.
+        kept = since and (kind != "Ready" or since <= format_time(now + SKEW))
+        entry["lastTransitionTime"] = since if kept else format_time(now)
         entry |= {"reason": reason} if reason else {}
         entry |= {"message": message} if message else {}
         entry |= {"observedGeneration": generation} if generation else {}

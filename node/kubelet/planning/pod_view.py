@@ -13,6 +13,7 @@ from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.resize import ResizeState
 from podling.node.kubelet.planning.restart_policy import RestartHistory
 from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
+from podling.node.kubelet.planning.timeline import Timeline
 
 INTERRUPTED_EXIT_CODE = 143
 """For its restart policy, a container that the node stopped has not succeeded."""
@@ -31,7 +32,7 @@ class Hold:
     """A container (or the sandbox, under the empty name) that failed to start, until its retry."""
 
     until: float
-    """Seconds since the epoch."""
+    """By the monotonic clock."""
     waiting: Waiting
 
 
@@ -100,6 +101,7 @@ class PodView:
     interrupted: frozenset[str] = frozenset()
     """Ids of containers that were running when the node was halted."""
     halt: Halt | None = None
+    timeline: Timeline = field(default_factory=Timeline)
     gone: bool = False
     """The API has no such pod (any more); `pod` is the last that was known."""
     deadline_passed: bool = False
@@ -136,7 +138,7 @@ class PodView:
         if self.stop_reason is not None:
             return None
         triggers = [each for each in self.runtime.containers if self._restarts_all(each)]
-        return max(triggers, key=lambda each: each.finished_at, default=None)
+        return max(triggers, key=self.timeline.finished, default=None)
 
     @cached_property
     def first_restarted(self) -> Container | None:
@@ -145,18 +147,18 @@ class PodView:
         if trigger is None or not init:
             return None
         runs = self.runtime.of(init[0]["name"])
-        later = [each for each in runs if each.created_at > trigger.finished_at]
-        return min(later, key=lambda each: each.created_at, default=None)
+        later = [each for each in runs if self._created_after(each, trigger)]
+        return min(later, key=self.timeline.created, default=None)
 
     @property
     def replaced_at(self) -> float:
-        """When a container last ended because its image was changed; 0 if none did."""
+        """When a container last ended because its image was changed, by the monotonic clock."""
         ends = [
-            each.finished_at
+            self.timeline.finished(each)
             for each in filter(None, map(self.runtime.by_id, self.to_restart))
             if container_hash.changed(pod_spec.container(self.pod, each.name), each.spec_hash)
         ]
-        return max(ends, default=0.0)
+        return max(ends, default=-math.inf)
 
     def restarts(self, spec: Object, exit_code: int) -> bool:
         """Whether the newest container of `spec` runs again after its exit."""
@@ -176,9 +178,10 @@ class PodView:
         if pod_spec.init_containers(self.pod):
             # One that was being started when the trigger ended has not waited for them again.
             first = self.first_restarted
-            if first is not None and container.created_at >= first.created_at:
+            created = self.timeline.created
+            if first is not None and created(container) >= created(first):
                 return False
-        elif container.created_at > trigger.finished_at:
+        elif self._created_after(container, trigger):
             return False
         return any(spec["name"] == container.name for spec in pod_spec.all_containers(self.pod))
 
@@ -201,6 +204,9 @@ class PodView:
                 return None if only_created else entry
         return None
 
+    def _created_after(self, container: Container, ended: Container) -> bool:
+        return self.timeline.created(container) > self.timeline.finished(ended)
+
     def _restarts_all(self, container: Container) -> bool:
         if not container.ended:
             return False
@@ -211,7 +217,8 @@ class PodView:
         return spec in pod_spec.containers(self.pod) or not all(
             (main := self.runtime.newest(each["name"]))
             and main.ended
-            and container.created_at < main.finished_at < container.finished_at
+            and not self._created_after(container, main)
+            and self.timeline.finished(main) < self.timeline.finished(container)
             and not pod_spec.restarts(self.pod, each, main.exit_code)
             for each in pod_spec.containers(self.pod)
         )

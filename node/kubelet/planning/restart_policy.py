@@ -10,6 +10,7 @@ Source: Kubernetes documentation, "Pod Lifecycle", sections "Restart policy" and
 restarts".
 """
 
+import math
 from dataclasses import dataclass, field
 
 from podling.kube.objects.meta import Object
@@ -48,7 +49,9 @@ class DelayRange:
 class _Entry:
     delay: float
     since: float
-    """When the container was last restarted."""
+    """When the container was last restarted, by the monotonic clock."""
+    attempt: int
+    """The attempt that was started then."""
 
 
 @dataclass(slots=True)
@@ -58,22 +61,22 @@ class RestartHistory:
     delays: DelayRange
     _entries: dict[str, _Entry] = field(default_factory=dict)
 
-    def delay(self, name: str, ended_at: float) -> float:
+    def delay(self, name: str, ended_at: float, attempt: float = math.inf) -> float:
         """Seconds that container `name` has to wait after its end at `ended_at`."""
         entry = self._entries.get(name)
-        # An end before the last restart has had its delay: that restart is still under way.
-        if entry is None or ended_at < entry.since or self._forgiven(entry, ended_at):
+        # An earlier attempt has had its delay, and its successor is being started.
+        if entry is None or attempt < entry.attempt or self._forgiven(entry, ended_at):
             return 0.0
         return entry.delay
 
-    def restarted(self, name: str, now: float) -> None:
+    def restarted(self, name: str, now: float, attempt: int = 0) -> None:
         """Container `name` is being started again: its next delay is twice as long."""
         entry = self._entries.get(name)
         if entry is None or self._forgiven(entry, now):
-            self._entries[name] = _Entry(self.delays.initial, now)
+            self._entries[name] = _Entry(self.delays.initial, now, attempt)
             return
         entry.delay = min(entry.delay * 2, self.delays.cap)
-        entry.since = now
+        entry.since, entry.attempt = now, attempt
 
     def forget(self, name: str) -> None:
         """Container `name` begins again without a delay."""

@@ -1,5 +1,6 @@
 """Allocates and applies changes to the resources of one pod; `planning.resize` has the terms."""
 
+import asyncio
 import contextlib
 from collections.abc import Callable
 from dataclasses import replace
@@ -61,7 +62,7 @@ class PodResizer:
             self.state = replace(self.state, restarted=self.state.restarted | restarted)
         if restarted or not (outdated or self._started):
             return False
-        if (delay := self._retry_at - self._tools.clock()) > 0:
+        if (delay := self._retry_at - asyncio.get_running_loop().time()) > 0:
             self._wake_after(delay)
         return delay <= 0
 
@@ -83,7 +84,8 @@ class PodResizer:
             with contextlib.suppress(RuntimeCallError):  # It is listed when it is back.
                 await self._tools.events.refresh(sandbox.id)
         # After success too: a runtime that reports other values than it got must not cause a loop.
-        self._retry_at = 0.0 if self._started else self._tools.clock() + RETRY_SECONDS
+        now = asyncio.get_running_loop().time()
+        self._retry_at = 0.0 if self._started else now + RETRY_SECONDS
         if errors:
             self._tools.recorder.event(pod, WARNING, "ResizeError", self.state.error)
         else:

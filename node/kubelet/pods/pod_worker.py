@@ -33,6 +33,7 @@ from podling.node.kubelet.planning.pod_view import Eviction, Halt, PodView, Stop
 from podling.node.kubelet.planning.restart_policy import DelayRange, RestartHistory
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.planning.start_failures import PULL_BACK_OFF, RETRY, StartFailures
+from podling.node.kubelet.planning.timeline import Timeline
 from podling.node.kubelet.pods.container_start import ContainerStart
 from podling.node.kubelet.pods.interruptions import Interruptions
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
@@ -76,6 +77,7 @@ class PodWorker:
         self._actions = PodActions(settings.tools)
         self._ended = ended
         self._resizer = PodResizer(settings.tools, self._wake_after, self._volumes_changed)
+        self._timeline = Timeline()
         self._history = RestartHistory(settings.crash_loop)
         self._failures = StartFailures(settings.crash_loop)
         self._images: dict[str, str] = {}
@@ -181,7 +183,7 @@ class PodWorker:
                 self._wake_after(RETRY.cap)
 
     def _turn(self) -> None:
-        now = self._tools.clock()
+        now = _monotonic()
         self._renew_credentials(now)
         runtime = self._settings.cache.pod(self.uid) or PodRuntime(self.uid, "", "")
         view = self._view(self._tools.messages.add_to(self._pod, runtime), now)
@@ -195,6 +197,7 @@ class PodWorker:
     def _view(self, runtime: PodRuntime, now: float) -> PodView:
         self._pod = self._settings.status.newest(self._pod)
         self._notice_changes()
+        self._timeline.observe(runtime, now)
         addresses = pod_status.sandbox_ips(self._pod, runtime, self._tools.facts.host_ips)
         running = [each for each in runtime.running if each.name != self._starting]
         self._probes.follow(self._pod, running, next(iter(addresses), ""))
@@ -209,10 +212,11 @@ class PodWorker:
             to_restart=self._kills.to_restart,
             interrupted=self._settings.interruptions.ids,
             halt=self._halt,
+            timeline=self._timeline,
             gone=self._gone,
             rejection=self._rejection,
             eviction=self._eviction,
-            deadline_passed=self._deadline_passed(now),
+            deadline_passed=self._deadline_passed(),
         )
 
     def _notice_changes(self) -> None:
@@ -226,12 +230,12 @@ class PodWorker:
                 self._failures.succeeded(name)
             self._images[name] = image
 
-    def _deadline_passed(self, now: float) -> bool:
+    def _deadline_passed(self) -> bool:
         limit = self._pod["spec"].get("activeDeadlineSeconds")
         began = self._reported.get("startTime")
         if limit is None or began is None:
             return False
-        remaining = timestamps.parse_time(began) + limit - now
+        remaining = timestamps.parse_time(began) + limit - self._tools.clock()
         if remaining > 0:
             self._wake_after(remaining)
         return bool(remaining <= 0)
@@ -267,8 +271,8 @@ class PodWorker:
         if plan.finished:
             return False
         held = self._failures.holds.get("")
-        if held is not None and held.until > self._tools.clock():
-            self._wake_after(held.until - self._tools.clock())
+        if held is not None and held.until > _monotonic():
+            self._wake_after(held.until - _monotonic())
             return False
         makes = (
             plan.create_sandbox is not None or plan.start or plan.remove or plan.remove_sandboxes
@@ -284,7 +288,7 @@ class PodWorker:
             self._reported,
             host_ips=self._tools.facts.host_ips,
             runtime_name=self._tools.facts.runtime_name,
-            now=now,
+            now=self._tools.clock(),
         )
         before, self._reported = self._reported, status
         if status["phase"] in pod_spec.TERMINAL:
@@ -355,7 +359,7 @@ class PodWorker:
             self._failed(start.name, Waiting("ContainerCreating"))
             return
         if start.restart:
-            self._history.restarted(start.name, self._tools.clock())
+            self._history.restarted(start.name, _monotonic(), start.attempt)
         if pod_spec.has_post_start_hook(view.pod, start.name):
             self._starting = start.name
         try:
@@ -378,19 +382,19 @@ class PodWorker:
                 self._prepared = False
                 raise
             # The volumes keep their content, and containers may restart with that.
-            self._prepare_at = self._tools.clock() + RETRY.cap
+            self._prepare_at = _monotonic() + RETRY.cap
         except BaseException:
             self._prepared = False
             raise
 
     def _renew_credentials(self, now: float) -> None:
-        renewal = min(self._tokens.renewal, self._certificates.renewal)
+        left = min(self._tokens.renewal, self._certificates.renewal) - self._tools.clock()
         if math.isfinite(self._prepare_at):
-            renewal = self._prepare_at
-        if renewal <= now:
+            left = self._prepare_at - now
+        if left <= 0:
             self._prepared = False
-        elif math.isfinite(renewal):
-            self._wake_after(renewal - now)
+        elif math.isfinite(left):
+            self._wake_after(left)
 
     def _volumes_changed(self) -> None:
         self._prepared = False
@@ -434,7 +438,7 @@ class PodWorker:
         self._tools.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
 
     def _failed(self, name: str, waiting: Waiting) -> None:
-        shown = self._failures.failed(self._pod, name, waiting, self._tools.clock())
+        shown = self._failures.failed(self._pod, name, waiting, _monotonic())
         if shown.reason == PULL_BACK_OFF:
             event = partial(self._tools.event, self._pod, container=name)
             event(NORMAL, "BackOff", shown.message.partition(": ")[0])
@@ -460,7 +464,11 @@ class PodWorker:
 
     def _wake_after(self, seconds: float) -> None:
         """Schedule a turn; only the earliest one counts."""
-        self._timer.schedule(asyncio.get_running_loop().time() + max(seconds, 0.0) + 0.001)
+        self._timer.schedule(_monotonic() + max(seconds, 0.0) + 0.001)
+
+
+def _monotonic() -> float:
+    return asyncio.get_running_loop().time()
 
 
 def _volume_inputs(pod: Object) -> object:

@@ -93,6 +93,11 @@ class PodWorkers:
             if self._complete:
                 self._remove_orphans()
 
+    def clock_jumped(self) -> None:
+        """Have every pod check its credentials and its deadline again."""
+        for worker in self._workers.values():
+            worker.poke()
+
     def knows(self, uid: str) -> bool:
         """Whether the pod has a worker."""
         return uid in self._workers

@@ -5,6 +5,7 @@ the node dead) and otherwise once in minutes; the heartbeat is its Lease.
 """
 
 import asyncio
+import math
 from collections.abc import Callable
 from random import Random
 
@@ -49,7 +50,7 @@ class NodeStatus:
         self._labels = extra_labels
         self._spec = spec
         self._interval = interval
-        self._reported_at = 0.0
+        self._reported_at = -math.inf
         self._uid = ""
         self._newest: Object | None = None
         self._followed = False
@@ -123,7 +124,7 @@ class NodeStatus:
         }
         try:
             node = await self._client.create(kinds.NODE, wanted)
-            self._reported_at = now
+            self._reported_at = asyncio.get_running_loop().time()
         except AlreadyExists:
             node = await self._client.get(kinds.NODE, report.name)
             missing = {
@@ -144,9 +145,9 @@ class NodeStatus:
             self.addressed.set()
 
     async def _write(self, node: Object, report: NodeReport) -> None:
-        now = self._clock()
+        now = asyncio.get_running_loop().time()
         old = node.get("status") or {}
-        new = node_object.status(report, old, now)
+        new = node_object.status(report, old, self._clock())
         if not node_object.differs(old, new) and now - self._reported_at < self._interval:
             return
         withdrawn = dict.fromkeys(old.get("allocatable") or ())

@@ -41,6 +41,12 @@ class _Issued:
     credentials: Credentials
     renewal: float
     end: float
+    obtained: float
+    """When it was issued or last kept. If that is in the future, it may not be valid yet."""
+
+    def due(self, now: float) -> float:
+        """When to renew it, as a wall time."""
+        return self.renewal if self.obtained <= now + 1 else now
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +69,8 @@ class PodCertificates:
     @property
     def renewal(self) -> float:
         """When `read` has to be called again, in seconds since 1970."""
-        return min((issued.renewal for issued in self._issued.values()), default=math.inf)
+        now = self._clock()
+        return min((issued.due(now) for issued in self._issued.values()), default=math.inf)
 
     async def read(self, pod: Object) -> Mapping[CertificateReference, Credentials]:
         """All certificates that the pod's volumes refer to, with their keys.
@@ -73,8 +80,8 @@ class PodCertificates:
         return {each: await self._current(pod, each) for each in references.certificates_of(pod)}
 
     async def _current(self, pod: Object, reference: CertificateReference) -> Credentials:
-        old = self._issued.get(reference)
-        if old is None or old.renewal <= self._clock():
+        old, now = self._issued.get(reference), self._clock()
+        if old is None or old.due(now) <= now:
             try:
                 self._issued[reference] = await self._renewed(pod, reference)
             except (MissingReferenceError, ApiError, TransportError) as error:
@@ -82,7 +89,7 @@ class PodCertificates:
                 if old is None or old.end <= now:
                     raise
                 log.info("pod %s keeps its certificate for now: %s", meta.key(pod), error)
-                self._issued[reference] = replace(old, renewal=now + RETRY)
+                self._issued[reference] = replace(old, renewal=now + RETRY, obtained=now)
         return self._issued[reference].credentials
 
     async def _renewed(self, pod: Object, reference: CertificateReference) -> _Issued:
@@ -110,6 +117,7 @@ class PodCertificates:
             Credentials(request.key, key_pairs.clean_chain(status["certificateChain"])),
             timestamps.parse_time(status["beginRefreshAt"]) + self._rng.uniform(0, JITTER),
             timestamps.parse_time(status["notAfter"]),
+            self._clock(),
         )
 
     async def _request(self, pod: Object, reference: CertificateReference) -> _Request:

@@ -36,6 +36,12 @@ class _Token:
     text: str
     renewal: float
     end: float
+    obtained: float
+    """When it was issued or last kept. If that is in the future, it may not be valid yet."""
+
+    def due(self, now: float) -> float:
+        """When to renew it, as a wall time."""
+        return self.renewal if self.obtained <= now + 1 else now
 
 
 class PodTokens:
@@ -54,14 +60,15 @@ class PodTokens:
     @property
     def renewal(self) -> float:
         """When `read` has to be called again, in seconds since 1970."""
-        return min((token.renewal for token in self._tokens.values()), default=math.inf)
+        now = self._clock()
+        return min((token.due(now) for token in self._tokens.values()), default=math.inf)
 
     async def read(self, pod: Object) -> Tokens:
         """All tokens that the pod's volumes refer to. Raises the client's errors."""
         found = {}
         for reference in references.tokens_of(pod):
-            token = self._tokens.get(reference)
-            if token is None or token.renewal <= self._clock():
+            token, now = self._tokens.get(reference), self._clock()
+            if token is None or token.due(now) <= now:
                 token = self._tokens[reference] = await self._renewed(pod, reference, token)
             found[reference] = token.text
         return found
@@ -74,7 +81,7 @@ class PodTokens:
             if old is None or old.end <= now:
                 raise
             log.warning("pod %s keeps its token for now: %s", meta.key(pod), error)
-            return _Token(old.text, now + RETRY, old.end)
+            return _Token(old.text, now + RETRY, old.end, now)
 
     async def _request(self, pod: Object, reference: TokenReference) -> _Token:
         bound = {"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod)}
@@ -90,4 +97,4 @@ class PodTokens:
         end = timestamps.parse_time(status["expirationTimestamp"])
         age = min(LIFETIME_USED * (end - began), AGE_MAX) - self._rng.uniform(0, JITTER)
         # Where this node's clock is ahead, a new token looks old.
-        return _Token(status["token"], began + max(age, RETRY), end)
+        return _Token(status["token"], began + max(age, RETRY), end, began)

@@ -1,7 +1,8 @@
 """What goes wrong for a scheduler and its controllers, decided by an rng.
 
 Faults strike at writes, where they matter: the process is killed just before or just after one,
-or the request or its response is lost. Each watch lags on its own, so that caches disagree.
+or the request or its response is lost, or the wall clock jumps. Each watch lags on its own, so
+that caches disagree.
 """
 
 import asyncio
@@ -19,6 +20,7 @@ from podling.kube.client.transport import (
     TransportError,
 )
 from podling.simulate.api_link import ApiLink
+from podling.simulate.cluster.wall_clock import SteppingClock
 from podling.simulate.traces import Trace
 
 LATENCY = (0.001, 0.01)
@@ -29,6 +31,9 @@ CONGESTION = 0.01
 """Seconds after a fault in which half of all events lag: together the two do the most harm."""
 OUTAGE = 25.0
 """Seconds that a partition lasts: longer than a leader's lease."""
+CLOCK_JUMP = (3.0, 30.0)
+"""Least and most seconds of a step back or a sleep. The scenario `clock-jumps` has those of hours,
+which change what should happen."""
 IDLE_WATCH = {"timeoutSeconds": "1000000", "allowWatchBookmarks": "false"}
 """While there are no faults: renewing seventy watches would be most of what a quiet day costs."""
 KILL_CHANCE = 0.2
@@ -44,6 +49,8 @@ class Fault(StrEnum):
     LOST_RESPONSE = "lost-response"
     BROKEN_WATCHES = "broken-watches"
     PARTITION = "partition"
+    CLOCK_STEP = "clock-step"
+    SLEEP = "sleep"
 
 
 WEIGHTS = {
@@ -51,13 +58,15 @@ WEIGHTS = {
     Fault.LOST_RESPONSE: 20,
     Fault.BROKEN_WATCHES: 2,
     Fault.PARTITION: 1,
+    Fault.CLOCK_STEP: 2,
+    Fault.SLEEP: 2,
 }
 
 
 class Faults:
     """Decides for all replicas. Each seed has rates of its own."""
 
-    def __init__(self, rng: Random, trace: Trace, clock: Callable[[], float]) -> None:
+    def __init__(self, rng: Random, trace: Trace, clock: SteppingClock) -> None:
         self._clock = clock
         self._congested_until = 0.0
         self._rng = rng
@@ -74,7 +83,7 @@ class Faults:
         return self._rng.uniform(*LATENCY)
 
     def watch_delay(self) -> float:
-        rate = 0.5 if self._clock() < self._congested_until else self._lag_rate
+        rate = 0.5 if self._clock.elapsed < self._congested_until else self._lag_rate
         lags = self.active and self._rng.random() < rate
         return self._rng.uniform(0, LAG) if lags else self.latency()
 
@@ -91,8 +100,10 @@ class Faults:
             [fault] = self._rng.choices(list(WEIGHTS), list(WEIGHTS.values()))
         else:
             return None
-        self._congested_until = self._clock() + CONGESTION
+        self._congested_until = self._clock.elapsed + CONGESTION
         self._trace.note(fault, f"{controller}: {request.method} {request.path}")
+        if fault in (Fault.CLOCK_STEP, Fault.SLEEP):
+            self._clock.step(self._rng.uniform(*CLOCK_JUMP) * (1 if fault is Fault.SLEEP else -1))
         return fault
 
 

@@ -81,9 +81,9 @@ class Machines:
         if pod is None or pod["kind"] != "Pod" or RUNS_FOR not in meta.annotations(pod):
             return
         if pod_state.phase(pod) == "Running" != pod_state.phase(before or {}):
-            self._loop.call_later(float(meta.annotations(pod)[RUNS_FOR]), self._exit, pod)
+            self._loop.call_later(float(meta.annotations(pod)[RUNS_FOR]), self.exit_containers, pod)
 
-    def _exit(self, pod: Object) -> None:
+    def exit_containers(self, pod: Object) -> None:
         codes = meta.annotations(pod).get(EXIT_CODES, "0").split()
         code = int(codes[(job_tally.index_of(pod) or 0) % len(codes)])
         runtime = self._runtimes[pod_state.node_name(pod)]

@@ -40,7 +40,7 @@ class Outcome:
         return (
             f"{self.seconds:.0f} s, {counts['create'] + counts['update'] + counts['delete']} "
             f"writes, {self.killed.total()} kills, {counts[Fault.PARTITION]} partitions, "
-            f"{lost} lost requests or responses"
+            f"{counts['clock']} clock jumps, {lost} lost requests or responses"
         )
 
 

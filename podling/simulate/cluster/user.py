@@ -14,6 +14,7 @@ from podling.kube.objects.errors import TooManyRequests
 from podling.kube.objects.meta import Object
 from podling.simulate.cluster.machines import Machines
 from podling.simulate.cluster.state import State
+from podling.simulate.cluster.wall_clock import SteppingClock
 from podling.simulate.traces import Trace, Violation
 
 TIMEOUT = 1800.0
@@ -25,7 +26,10 @@ EVICTION_RETRY = 5.0
 class User:
     """An administrator, who suffers no faults. The namespace is `default` unless it is named."""
 
-    def __init__(self, client: Client, state: State, machines: Machines, trace: Trace) -> None:
+    def __init__(
+        self, client: Client, state: State, machines: Machines, trace: Trace, clock: SteppingClock
+    ) -> None:
+        self.clock = clock
         self.client = client
         self.state = state
         self.machines = machines

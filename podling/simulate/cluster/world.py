@@ -23,6 +23,7 @@ from podling.simulate.cluster.machines import POD_NETWORK, Machines
 from podling.simulate.cluster.replicas import ReplicaDependencies, Replicas
 from podling.simulate.cluster.state import State
 from podling.simulate.cluster.user import User
+from podling.simulate.cluster.wall_clock import SteppingClock
 from podling.simulate.event_loop import Stuck, VirtualTime
 from podling.simulate.memory_storage import MemoryStorage
 from podling.simulate.traces import Trace, Violation
@@ -68,6 +69,7 @@ class World:
         self.time = VirtualTime(self._failed)
         self.trace = Trace(lambda: self.time.now)
         self.state = State(self.trace)
+        self._clock = SteppingClock(self.time, self.trace, config.epoch)
         self.faults = Faults(self._rng, self.trace, self._clock)
 
     def run(self, scenario: Scenario) -> None:
@@ -97,7 +99,7 @@ class World:
         replicas = Replicas(self._dependencies(machines, volumes))
         for number in range(1, config.replicas + 1):
             replicas.start(f"replica-{number}")
-        user = User(Client(api, user_agent="user"), self.state, machines, self.trace)
+        user = User(Client(api, user_agent="user"), self.state, machines, self.trace, self._clock)
         for _ in range(config.nodes):
             name = await machines.create_instance(autoscaled=False)
             await user.until_condition(kinds.NODE, name, "Ready")
@@ -110,6 +112,7 @@ class World:
             cluster_cidr=POD_NETWORK,
             node_monitor_grace_period=5 * config.heartbeat,
             discovery_period=3 * config.heartbeat,
+            clock_check_period=config.heartbeat / 5,
             root_ca=credentials.authority(),
             signing_key=TOKEN_KEY,
             service_account_key=TOKEN_KEY,
@@ -134,9 +137,6 @@ class World:
 
     def _new_api_server(self) -> MemoryApiServer:
         return MemoryApiServer(self._clock, self._uid, API, storage=self._storage, rng=self._rng)
-
-    def _clock(self) -> float:
-        return self._config.epoch + self.time.now
 
     def _uid(self) -> str:
         return str(uuid.UUID(int=self._rng.getrandbits(128), version=4))

@@ -194,12 +194,17 @@ def condition(obj: Object, kind: str) -> str:
     return ""
 
 
-def _steady_wall_clock() -> WallClock:
+class SteadyWallClock:
     """It goes with the loop, so that no back-off or grace period passes unseen in a stall."""
-    loop, reads = asyncio.get_running_loop(), itertools.count()
-    offset = system_wall_clock() - loop.time()
-    # The loop's time stands still during a turn, but what happens in one has an order.
-    return lambda: offset + loop.time() + next(reads) * 1e-6
+
+    def __init__(self) -> None:
+        self._loop, self._reads = asyncio.get_running_loop(), itertools.count()
+        self.offset = system_wall_clock() - self._loop.time()
+        """A test changes this to make the clock jump."""
+
+    def __call__(self) -> float:
+        # The loop's time stands still during a turn, but what happens in one has an order.
+        return self.offset + self._loop.time() + next(self._reads) * 1e-6
 
 
 @asynccontextmanager
@@ -207,7 +212,7 @@ async def node(certificates: Certificates, **changes: Any) -> AsyncIterator[Node
     """A node whose runtime and API server are up; the kubelet is not started."""
     # A short path: a Unix socket's name has at most 107 bytes.
     directory = Path(tempfile.mkdtemp(prefix="kubelet-"))
-    clock = _steady_wall_clock()
+    clock = SteadyWallClock()
     api = MemoryApiServer(clock, random_uuid)
     await api.start()
     runtime = MemoryRuntime(clock)

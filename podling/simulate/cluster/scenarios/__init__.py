@@ -5,7 +5,7 @@ A scenario waits for each step to be complete, so that what is created does not 
 
 from collections.abc import Mapping
 
-from podling.simulate.cluster.scenarios import apps, batch, housekeeping, nodes, storage
+from podling.simulate.cluster.scenarios import apps, batch, clocks, housekeeping, nodes, storage
 from podling.simulate.cluster.world import Scenario
 
 SCENARIOS: Mapping[str, Scenario] = {
@@ -16,6 +16,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     "volumes": storage.volumes,
     "jobs": batch.jobs,
     "cron-jobs": batch.cron_jobs,
+    "clock-jumps": clocks.clock_jumps,
     "node-failure": nodes.node_failure,
     "node-autoscaling": nodes.node_autoscaling,
     "preemption": nodes.preemption,

@@ -48,8 +48,24 @@ def test_late_news_of_a_removed_sandbox_is_ignored() -> None:
 def test_a_list_removes_what_it_lacks_but_not_what_is_newer() -> None:
     cache = RuntimeCache()
     cache.apply(snapshot(1))
+    began = cache.version
     cache.apply(snapshot(20, attempt=1))
-    assert cache.replace([], listed_at=10) == {"uid"}
+    assert cache.replace([], listed_at=began) == {"uid"}
     pod = cache.pod("uid")
     assert pod is not None
     assert [each.attempt for each in pod.sandboxes] == [1]
+
+
+def test_the_end_of_a_container_counts_although_the_clock_was_set_back() -> None:
+    cache = RuntimeCache()
+    cache.apply(snapshot(100, running()))
+    assert cache.apply(snapshot(90, exited()))
+    assert not cache.apply(snapshot(101, running()))
+
+
+def test_a_response_counts_whatever_its_timestamp_unless_news_came_during_the_call() -> None:
+    cache = RuntimeCache()
+    cache.apply(snapshot(100, exited()))
+    began = cache.version
+    assert cache.apply(snapshot(90, exited(), running(attempt=1)), began)
+    assert not cache.apply(snapshot(89, exited()), began)

@@ -18,7 +18,7 @@ from podling.simulate.cluster.world import World, WorldConfig
 
 ROUGH = 5
 """A seed with the highest rates of losses and lags."""
-QUICK = ("deployments", pytest.param("node-failure", marks=pytest.mark.slow))
+QUICK = ("deployments", "clock-jumps", pytest.param("node-failure", marks=pytest.mark.slow))
 
 
 @pytest.mark.parametrize("name", QUICK)

@@ -1,0 +1,28 @@
+"""The wall clock of a simulated cluster."""
+
+from podling.simulate.event_loop import VirtualTime
+from podling.simulate.traces import Trace
+
+
+class SteppingClock:
+    """A `WallClock` that can be set. The event loops' monotonic clocks do not follow.
+
+    For its processes, a machine that wakes from sleep is one whose wall clock stepped forward.
+    """
+
+    def __init__(self, time: VirtualTime, trace: Trace, epoch: float) -> None:
+        self._time = time
+        self._trace = trace
+        self._epoch = epoch
+
+    def __call__(self) -> float:
+        return self._epoch + self._time.now
+
+    @property
+    def elapsed(self) -> float:
+        """True seconds since the simulation began."""
+        return self._time.now
+
+    def step(self, seconds: float) -> None:
+        self._trace.note("clock", f"jumps by {seconds:+.1f} s")
+        self._epoch += seconds
