@@ -49,6 +49,9 @@ class Destinations(Protocol):
     def connected(self, client: str, endpoint: Address, now: float) -> None:
         """The client was given this endpoint."""
 
+    def timed_out(self, endpoint: Address, now: float) -> None:
+        """The endpoint neither accepted nor refused a connection in time."""
+
     def __contains__(self, endpoint: Address) -> bool:
         """Whether a UDP flow may stay with this endpoint."""
 
@@ -64,6 +67,9 @@ class OneDestination:
 
     def connected(self, client: str, endpoint: Address, now: float) -> None:
         """There is nothing to remember."""
+
+    def timed_out(self, endpoint: Address, now: float) -> None:
+        """There is no other to prefer."""
 
     def __contains__(self, endpoint: Address) -> bool:
         return endpoint == self.endpoint

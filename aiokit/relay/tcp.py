@@ -9,6 +9,7 @@ other, or sockets would pile up half-closed.
 
 import asyncio
 import contextlib
+import errno
 import socket
 import struct
 from collections.abc import Callable
@@ -178,7 +179,9 @@ class ClientSide(_Side):
         try:
             source = self._outbound.source(socket.SOCK_STREAM, client, called, endpoint[0])
             await dial(upstream, self._outbound.address(endpoint, "TCP"), source, seconds)
-        except OSError:
+        except OSError as error:
+            if isinstance(error, TimeoutError) or error.errno == errno.EHOSTUNREACH:
+                self._destinations.timed_out(endpoint, asyncio.get_running_loop().time())
             upstream.peer = None
             return False
         if self.transport is None:  # the client has gone meanwhile

@@ -11,7 +11,7 @@ from functools import partial
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver import bootstrap
+from podling.controlplane.apiserver import bootstrap, cluster_dns
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import (
@@ -386,6 +386,7 @@ class ApiCore:
             *bootstrap.namespaces(),
             *bootstrap.priority_classes(),
             bootstrap.kubernetes_service(self._range.kubernetes, port),
+            *cluster_dns.service(self._config.cluster_dns),
             *bootstrap.flow_control(),
             *bootstrap.storage_classes(),
             bootstrap.service_network(self._config.service_range),

@@ -30,6 +30,8 @@ class ApiCoreConfig:
     podling_version: str
     service_range: str
     """Of cluster addresses, such as `127.5.0.0/18`."""
+    cluster_dns: str = field(default="", kw_only=True)
+    """The address of the Service `kube-system/kube-dns`; empty: it is not created."""
     advertised: Endpoint | None = None
     """The advertised endpoint, for the Service `kubernetes`; None: it is not advertised."""
     components: ReplicaComponents | None = None

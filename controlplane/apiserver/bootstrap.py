@@ -129,14 +129,21 @@ class Bootstrap:
         """Make what the server waits for: namespaces first, then what lies in them."""
         await self._ensure_basics()
         for each in self._objects:
-            if each.allocates and self._is_missing(each):
+            if each.awaited and each.allocates and self._is_missing(each):
                 await self._make_alone(each)
 
     async def _ensure_basics(self) -> None:
         await self._make(self._basics)
 
     async def ensure_others(self) -> None:
-        await self._make([each for each in self._objects if not each.awaited])
+        others = [each for each in self._objects if not each.awaited]
+        await self._make([each for each in others if not each.allocates])
+        for each in others:
+            if each.allocates and self._is_missing(each):
+                try:
+                    await self._make_alone(each)
+                except (errors.Invalid, errors.Forbidden) as error:  # Its address may be taken.
+                    log.warning("cannot create %s: %s", meta.key(each.obj), error)
 
     async def _make(self, wanted: Sequence[FirstObject]) -> None:
         """Make what is missing, all at once; if another server was quicker, look again."""

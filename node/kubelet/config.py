@@ -38,6 +38,8 @@ class KubeletConfig:
     """Of the node API; 0: any free one."""
     cluster_dns: tuple[str, ...] | None = None
     """The name servers of pods. None: the node's own addresses."""
+    machine_address: str = ""
+    """What `host.podling.internal` means in pods; empty: they do not get that name."""
     cluster_dns_port: int = 53
     """Where DNS listens elsewhere, no resolver file can name it: an Event at the pod says so."""
     cluster_domain: str = "cluster.local"

@@ -286,12 +286,16 @@ class Kubelet:
         cidrs = self._node.pod_cidrs
         first = tuple(str(next(iter(ip_network(cidr).hosts()))) for cidr in cidrs)
         self._facts.host_ips = self._config.addresses or first
+        self._read_dns()
+
+    def _read_dns(self) -> None:
         servers = self._config.cluster_dns
         self._facts.dns = DnsDefaults(
             self._facts.host_ips if servers is None else servers,
             self._config.cluster_domain,
             self._config.cluster_dns_port,
             node_resolver=machine.text_of(self._config.resolv_conf),
+            machine_address=self._config.machine_address,
             node_hosts=machine.text_of("/etc/hosts"),
             redirected=bool(self._facts.capabilities.get("redirects_sockets"))
             and all(
@@ -386,6 +390,7 @@ class Kubelet:
                 self._client, self._own_node, self._config.node_name, self._config.unsafe_sysctls
             ),
             service_variables=self._service_variables,
+            reread_dns=self._read_dns,
             recorder=self._recorder,
             facts=self._facts,
             clock=self._clock,

@@ -135,6 +135,10 @@ class BridgeNetwork(LoopbackNetwork):
         self._within = router.network
         super().__init__(cidrs, node_address)
 
+    def repair(self) -> bool:
+        """Restore the routes that the machine has lost; whether there were any. Raises OSError."""
+        return self._router.repair(self._pool.range)
+
     async def detach(self, sandbox_id: str) -> None:
         address = self._pool.held.get(sandbox_id)
         await super().detach(sandbox_id)

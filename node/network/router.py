@@ -14,6 +14,7 @@ all of it: when their last copies close, also by SIGKILL, the kernel removes eve
 """
 
 import contextlib
+import errno
 import socket
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
@@ -95,6 +96,26 @@ class Router:
     def local_route(self, addresses: IPv4Network) -> Route:
         """The route that makes these addresses the machine's own."""
         return Route(addresses, self.link.index, None, self.host_address, LOCAL_TABLE, local=True)
+
+    def repair(self, pods: IPv4Network | None = None) -> bool:
+        """Restore the machine's link and routes, also those to a node's `pods`; whether it had to.
+
+        Linux deletes the routes through a link that goes down, and does not bring them back.
+        """
+        if self.host.find_link(link_name(self.network)) is None:
+            text = f"link {link_name(self.network)} was deleted; run `podling down`, `podling up`"
+            raise OSError(errno.ENODEV, text)
+        wanted = [*self._cluster_routes(), *(self._node_routes(pods) if pods else ())]
+        present = {(route.destination, route.table) for route in self.host.routes()}
+        if all((route.destination, route.table) in present for route in wanted):
+            return False
+        link = self.link
+        self.host.set_up(link.name, alias=link.alias)
+        for address in (self.host_address, *([pods[1]] if pods else ())):
+            self.host.put_address(link.index, IPv4Interface(address))
+        for route in wanted:
+            self.host.put_route(route)
+        return True
 
     def add_bridge(self, name: str) -> None:
         """Idempotent. The router has the same address on all of them."""
@@ -181,12 +202,26 @@ class Router:
             firewall.egress(network),
             *firewall.untracked(network),
         )
-        self.host.put_address(link, IPv4Interface(self.host_address))
-        self.host.put_route(Route(network, link))  # What is unassigned must not leave the machine.
-        self.host.put_route(Route(IPv4Network(self.address), link, table=LOCAL_TABLE))
-        services, _pods, *others = network.subnets(prefixlen_diff=2)
-        for addresses in (services, *others):
-            self.host.put_route(self.local_route(addresses))
+        self.repair()
+
+    def _cluster_routes(self) -> list[Route]:
+        link = self.link.index
+        services, _pods, *others = self.network.subnets(prefixlen_diff=2)
+        return [
+            Route(self.network, link),  # What is unassigned must not leave the machine.
+            Route(IPv4Network(self.address), link, table=LOCAL_TABLE),
+            *map(self.local_route, (services, *others)),
+        ]
+
+    def _node_routes(self, pods: IPv4Network) -> list[Route]:
+        # Routes to peers end with the first address only if no wider route makes it local.
+        own = map(self.local_route, pods.address_exclude(IPv4Network(pods[1])))
+        attached = (
+            route.destination.network_address
+            for route in self.inside.routes()
+            if route.destination.prefixlen == 32 and route.destination.subnet_of(pods)
+        )
+        return [*own, *(self._host_route(pod, source=pods[1]) for pod in attached)]
 
     def _outside_mtu(self) -> int:
         ways_out = (route for route in self.host.routes() if route.destination == DEFAULT)

@@ -59,6 +59,8 @@ class ClusterNetwork:
             self._router = _acquire(self._folder, network)
             try:
                 if self._router is not None:
+                    if self._router.repair():
+                        self._say("restored the routes of the cluster's network")
                     preflight.check(self._router)  # A firewall may have come since.
             except OSError as error:
                 self._say(f"warning: {error.strerror}")

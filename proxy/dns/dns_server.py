@@ -19,6 +19,7 @@ from podling.proxy.dns import records, wire
 from podling.proxy.dns.answers import Answer, answer
 from podling.proxy.dns.upstream import Upstream, UpstreamError
 from podling.proxy.dns.wire import NotAQuery, Query
+from podling.proxy.readings import Readings
 
 log = logging.getLogger(__name__)
 
@@ -50,6 +51,8 @@ class DnsServer:
         self._config = config
         self._services = informers.informer(kinds.SERVICE)
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
+        self._read_services = Readings(self._services, records.read_service)
+        self._read_slices = Readings(self._slices, records.read_slice)
         self._upstream = upstream
         self._zone: records.Zone | None = None
         self._cache: dict[tuple[bytes, bool], bytes] = {}
@@ -133,9 +136,7 @@ class DnsServer:
         """The zone, rebuilt after a change; None while the Services are not known yet."""
         synced = self._services.synced and self._slices.synced
         if self._zone is None and synced:
-            self._zone = records.build(
-                self._services.read(records.read_service), self._slices.read(records.read_slice)
-            )
+            self._zone = records.build(self._read_services.current(), self._read_slices.current())
         return self._zone
 
     def _forget(self, _: str) -> None:

@@ -3,13 +3,18 @@
 import asyncio
 import contextlib
 import ipaddress
+import logging
+import math
 from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
 
+log = logging.getLogger(__name__)
+
 ASK_SECONDS = 2.0
 """How long one server may take before the next is asked."""
 IN_FLIGHT_MAX = 1000
+REREAD_SECONDS = 1.0
 PORT = 53
 TRUNCATED = 0x0200
 """The flag TC (RFC 1035, section 4.1.1)."""
@@ -77,6 +82,25 @@ class Upstream:
             return await protocol.answer
         finally:
             transport.close()
+
+
+class MachineUpstream(Upstream):
+    """Follows the name servers of a resolv.conf(5), which change with the machine's network."""
+
+    def __init__(self, resolver_file: Path, port: int = PORT) -> None:
+        super().__init__((), port)
+        self._file = resolver_file
+        self._listed: tuple[str, ...] = ()
+        self._read_at = -math.inf
+
+    async def ask(self, query: bytes, *, whole: bool) -> bytes:
+        now = asyncio.get_running_loop().time()
+        if now - self._read_at >= REREAD_SECONDS:
+            self._read_at = now
+            if (listed := servers_of(self._file)) != self._listed:
+                log.info("forwarding to the name servers %s", ", ".join(listed) or "(none)")
+                self._servers = self._listed = listed
+        return await super().ask(query, whole=whole)
 
 
 class _OneAnswer(asyncio.DatagramProtocol):

@@ -7,7 +7,7 @@ is an order in which to try, because an endpoint may be gone before the news of 
 import hashlib
 import struct
 import zlib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from podling.proxy.services.routing_table import Endpoint, Route
 
@@ -16,6 +16,8 @@ _ENTRY = struct.Struct("=QQd")
 _BUCKET_BYTES = 8 * _ENTRY.size
 AFFINITY_BYTES = 8192 * _BUCKET_BYTES
 """Room for 65,536 clients; in a full bucket the longest silent one is forgotten."""
+AVOID_SECONDS = 30.0
+"""An endpoint that timed out is the last choice for this long; then one connection tries it."""
 
 
 class Affinities:
@@ -61,6 +63,8 @@ class Balancer:
     """May be replaced; clients keep their endpoint as long as it is there."""
     affinities: Affinities
     _next: int = 0
+    _avoided: dict[tuple[str, int], float] = field(default_factory=dict)
+    """Endpoints that timed out, each with the time until which it is the last choice."""
 
     def order(self, client: str, now: float) -> tuple[Endpoint, ...]:
         """The endpoints to try for a connection from `client`, best first; maybe none."""
@@ -68,15 +72,31 @@ class Balancer:
         candidates = route.endpoints
         if not candidates or not self.route.admits(client):
             return ()
-        if route.affinity_seconds and (own := self.affinities.find(route, client, now)):
+        last: tuple[Endpoint, ...] = ()
+        if self._avoided:
+            good = tuple(one for one in candidates if self._avoided.get(one, now) <= now)
+            if good:
+                candidates, last = good, tuple(one for one in candidates if one not in good)
+        own = self.affinities.find(route, client, now) if route.affinity_seconds else None
+        if own is not None and own in candidates:
             start = candidates.index(own)
         else:
             start = self._next % len(candidates)
             self._next = self._next + 1 if self.route.by_client else start + 1
-            self.connected(client, candidates[start], now)  # for its parallel connections
-        return candidates[start:] + candidates[:start]
+            self._remember(client, candidates[start], now)  # for its parallel connections
+        if candidates[start] in self._avoided:  # The others wait for the result of this attempt.
+            self._avoided[candidates[start]] = now + AVOID_SECONDS
+        return candidates[start:] + candidates[:start] + last
+
+    def timed_out(self, endpoint: tuple[str, int], now: float) -> None:
+        self._avoided = {one: until for one, until in self._avoided.items() if one in self}
+        self._avoided[endpoint] = now + AVOID_SECONDS
 
     def connected(self, client: str, endpoint: tuple[str, int], now: float) -> None:
+        self._avoided.pop(endpoint, None)
+        self._remember(client, endpoint, now)
+
+    def _remember(self, client: str, endpoint: tuple[str, int], now: float) -> None:
         """Remember where the connection went, if the Service asks for that."""
         if self.route.affinity_seconds:
             self.affinities.remember(self.route, client, endpoint, now)

@@ -17,7 +17,7 @@ from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_clus
 from podling.aiokit.relay.destinations import Outbound, PortMap
 from podling.aiokit.relay.relays import Relays, Serving
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
-from podling.proxy.services.routing_table import Frontend, Route, Table
+from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
 
 
 class ProxySockets(Protocol):
@@ -113,6 +113,8 @@ class Listeners:
                 high = frontend._replace(port=frontend.port + HIGH_PORT_OFFSET)
                 with contextlib.suppress(OSError):
                     await self._serve(frontend, route, at=high)
+                    if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.
+                        return
                     reason = "PrivilegedPort"
                     text = f"listening on {frontend} needs root; outside of pods, use {high}"
             self._report(frontend, route, reason, text)

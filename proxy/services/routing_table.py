@@ -24,6 +24,8 @@ PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
 """Of an EndpointSlice that is for DNS alone."""
+DNS_SERVICE = "kube-system/kube-dns"
+DNS_PORT = 53
 AFFINITY_SECONDS = 10800
 """Upstream's default of sessionAffinityConfig.clientIP.timeoutSeconds."""
 
@@ -43,6 +45,8 @@ class ProxyNode(NamedTuple):
     """At `address`, for Podling's own servers."""
     reserved_networks: tuple[Network, ...] = ()
     """Of pods, cluster IPs, DNS and the machine's link to pods; clients there are inside."""
+    dns: tuple[str, int] | None = None
+    """The node's DNS server, which serves DNS_SERVICE while no pod does."""
 
 
 class Frontend(NamedTuple):
@@ -280,6 +284,8 @@ class _Routes:
         behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
         self._ready = {one: where for found in behind for one, where in found.ready.items()}
         self._draining = {one: where for found in behind for one, where in found.draining.items()}
+        if node.dns and (service.key, port.port) == (DNS_SERVICE, DNS_PORT):
+            self._ready = self._ready or {Endpoint(*node.dns): node.name}
         self._all = Route(
             service=service.key,
             port=port.name,

@@ -8,6 +8,7 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import Informer, InformerFactory
+from podling.proxy.readings import Readings
 from podling.proxy.services import routing_table
 from podling.proxy.services.health_checks import HealthChecks
 from podling.proxy.services.listeners import Listeners, ProxySockets
@@ -19,6 +20,9 @@ log = logging.getLogger(__name__)
 
 SETTLE_SECONDS = 0.002
 """Changes that come this close together make one table."""
+PACE, REST_MAX = 0.0002, 1.0
+"""Seconds of that for each Service, and at most: a larger table is rebuilt less often, so that a
+burst of changes costs in proportion to its length."""
 RETRY_SECONDS = 2.0
 """After this time a port that was in use is tried again."""
 
@@ -38,6 +42,8 @@ class ServiceProxy:
     ) -> None:
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
+        self._read_services = Readings(self._services, routing_table.read_service)
+        self._read_slices = Readings(self._slices, routing_table.read_slice)
         self._informers = informers
         self._nodes: Informer | None = None
         self._node = node
@@ -67,13 +73,13 @@ class ServiceProxy:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None if complete else RETRY_SECONDS):
                     await self._changed.wait()
-            await asyncio.sleep(SETTLE_SECONDS)
+            await asyncio.sleep(max(SETTLE_SECONDS, min(PACE * len(self._services), REST_MAX)))
 
     async def _apply(self) -> bool:
-        services = list(self._services.read(routing_table.read_service))
+        services = self._read_services.current()
         by_client = not self._node.own_machine and any(one.internally_local for one in services)
         nodes = await self._node_networks() if by_client else {}
-        slices = routing_table.by_service(self._slices.read(routing_table.read_slice))
+        slices = routing_table.by_service(self._read_slices.current())
         table = routing_table.build(services, slices, self._node, nodes)
         listening = await self._listeners.apply(without_unsafe(table, self._node))
         checks = routing_table.health_checks(services, slices, self._node.name)

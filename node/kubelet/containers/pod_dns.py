@@ -13,6 +13,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.planning import pod_spec
 
 HOSTS = "/etc/hosts"
+MACHINE_NAME = "host.podling.internal"
 DNS_PORT = 53
 SERVER_LIMIT, SEARCH_LIMIT = 3, 32
 """Name servers and search domains that resolvers read."""
@@ -44,6 +45,8 @@ class DnsDefaults:
     """The text of the node's resolv.conf."""
     node_hosts: str = ""
     """The text of the node's /etc/hosts."""
+    machine_address: str = ""
+    """The address of MACHINE_NAME; empty if it has none."""
     redirected: bool = False
     """Whether the runtime leads what pods send to port 53 to `port`."""
 
@@ -71,6 +74,9 @@ def hosts_file(pod: Object, addresses: Sequence[str], dns: DnsDefaults) -> str:
     else:
         lines = ["# Kubernetes-managed hosts file.", *STANDARD_HOSTS]
         lines += ["\t".join((address, *_names(pod, dns))) for address in addresses]
+    if dns.machine_address:
+        address = "127.0.0.1" if pod_spec.uses_host_network(pod) else dns.machine_address
+        lines.append(f"{address}\t{MACHINE_NAME}")
     if aliases := pod["spec"].get("hostAliases"):
         lines += ["", "# Entries added by HostAliases."]
         lines += ["\t".join((alias["ip"], *(alias.get("hostnames") or ()))) for alias in aliases]

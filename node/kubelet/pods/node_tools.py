@@ -66,6 +66,8 @@ class NodeTools:
     clock: WallClock
     logs: LogDirectory
     user_namespaces: UserNamespaces
+    reread_dns: Callable[[], None]
+    """Updates `facts.dns`: the node's resolv.conf and hosts file change with its network."""
 
     def event(
         self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""

@@ -92,6 +92,8 @@ class PodActions:
     async def create_sandbox(self, pod: Object, attempt: int) -> None:
         """Make the sandbox and see it in the cache."""
         facts = self._tools.facts
+        if not facts.hollow:
+            self._tools.reread_dns()
         try:
             config = self._tools.sandbox_config(pod, attempt)
             self._tools.logs.make(pod)

@@ -26,7 +26,7 @@ from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import references
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
-from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status, static_pod
+from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status, recorded_ends, static_pod
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import PodPlan, Start
 from podling.node.kubelet.planning.pod_view import Eviction, Halt, PodView, StopReason, Waiting
@@ -196,6 +196,7 @@ class PodWorker:
 
     def _view(self, runtime: PodRuntime, now: float) -> PodView:
         self._pod = self._settings.status.newest(self._pod)
+        runtime = recorded_ends.restored(self._pod, runtime)
         self._notice_changes()
         self._timeline.observe(runtime, now)
         addresses = pod_status.sandbox_ips(self._pod, runtime, self._tools.facts.host_ips)

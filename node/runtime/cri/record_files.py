@@ -30,7 +30,9 @@ M = TypeVar("M", bound=Message)
 class RecordFiles:
     """The records of one node."""
 
-    def __init__(self, state_dir: Path) -> None:
+    def __init__(self, state_dir: Path, pod_logs: Path | None = None) -> None:
+        """`pod_logs`: see `RuntimeConfig`."""
+        self._pod_logs = pod_logs
         self._root = state_dir / "sandboxes"
 
     def load(self) -> tuple[list[SandboxRecord], list[ContainerRecord]]:
@@ -41,6 +43,8 @@ class RecordFiles:
             sandboxes.append(_sandbox(path))
             for other in sorted(filter(is_written, path.parent.glob("container-*.json"))):
                 containers.append(_container(other, path.parent.name))
+        if self._pod_logs is not None:
+            _move_logs(sandboxes, containers, self._pod_logs)
         return sandboxes, containers
 
     def unknown_folders(self) -> list[Path]:
@@ -118,6 +122,17 @@ class RecordFiles:
 
     def record_path(self, sandbox_id: str, container_id: str) -> Path:
         return self.folder(sandbox_id) / f"container-{container_id}.json"
+
+
+def _move_logs(
+    sandboxes: list[SandboxRecord], containers: list[ContainerRecord], pod_logs: Path
+) -> None:
+    configs = {each.id: each.config for each in sandboxes if each.config.log_directory}
+    for config in configs.values():
+        config.log_directory = str(pod_logs / Path(config.log_directory).name)
+    for each in containers:
+        if each.log_path and each.sandbox_id in configs:
+            each.log_path = f"{configs[each.sandbox_id].log_directory}/{each.config.log_path}"
 
 
 def _of_node(name: str) -> str:

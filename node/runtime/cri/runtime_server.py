@@ -65,6 +65,8 @@ class RuntimeConfig:
     registries: RegistrySettings = field(default_factory=RegistrySettings)
     nri_socket: Path | None = None
     """Where NRI plugins connect; None: there are none."""
+    pod_logs: Path | None = None
+    """Holds the log directories of all sandboxes, even of those recorded before it was moved."""
     shim_timeout: float = 5.0
     """Seconds to wait for the shim when starting."""
 
@@ -86,7 +88,9 @@ class RuntimeServer:
         self._network = network
         self._ids = ids
         self._events = EventStream()
-        self._table = PodTable(RecordFiles(config.state_dir), self._events, wall_clock)
+        self._table = PodTable(
+            RecordFiles(config.state_dir, config.pod_logs), self._events, wall_clock
+        )
         self._shim = ShimClient(config.shim_socket, rng, self._snapshot, self._table.set_process)
         self._streaming = StreamingServer(ids)
         self._tasks = TaskSet("runtime")

@@ -37,6 +37,7 @@ EXIT_NOT_EXECUTABLE = 126
 INTERPRETERS_MAX = 5
 """How many `#!` lines Linux follows in one exec."""
 
+_RESET_SIGNALS = tuple(set(signal.Signals) - {signal.SIGKILL, signal.SIGSTOP})
 _SHEBANG = re.compile(rb"#![ \t]*([^ \t\n\0]+)")
 
 
@@ -112,6 +113,7 @@ def _become(
             os.write(pid_pipe, b"%d" % sibling)
             os._exit(0)
         os.setsid()
+        os.umask(0o022)
         linux.die_with_parent()
         cgroup = resources.prepare(plan.spec.resources)
         _isolate(plan)
@@ -162,8 +164,8 @@ def _have_sockets_watched(calls: socket.socket) -> None:
 
 def _reset_signals() -> None:
     signal.set_wakeup_fd(-1)
-    # Python ignores SIGPIPE and SIGXFSZ, and exec keeps what is ignored.
-    for number in (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGTERM, signal.SIGINT, signal.SIGCHLD):
+    # Exec keeps what is ignored: SIGPIPE by Python, SIGHUP by nohup, SIGQUIT by a shell's `&`.
+    for number in _RESET_SIGNALS:
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 

@@ -73,6 +73,7 @@ class Processes:
         """Run it to its end; returns the exit code. Raises LauncherError."""
         program = self.load(name)
         gc.set_threshold(*COLLECT_AFTER)
+        os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
         cluster = self._cluster()
         cluster_network.router(self._layout, cluster.network)  # It lasts while any process does.
         listener = self._listener if name in cluster.api_processes else None

@@ -21,9 +21,11 @@ from podling.node.network.peers.links import Links, NodeCredentials
 from podling.node.network.peers.peer_network import Backend, PeerNetwork
 from podling.node.network.peers.routes import Routes
 from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
+from podling.node.runtime.shim.sockets import pod_addresses
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
-from podling.proxy.dns.upstream import Upstream, servers_of
+from podling.proxy.dns.upstream import MachineUpstream
 from podling.proxy.services.announcer import Announcer
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
@@ -32,6 +34,11 @@ from podling.proxy.services.service_proxy import ServiceProxy
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
     """An address of the node that other machines cannot reach: for DNS."""
     return str(IPv4Network(cluster.network)[0xFE01]) if cluster.machine else node.address
+
+
+def machine_address(cluster: Cluster) -> str:
+    """The address of `host.podling.internal`."""
+    return str(pod_addresses.machine_address(IPv4Network(cluster.network)[0]))
 
 
 class NodeNetwork:
@@ -61,9 +68,12 @@ class NodeNetwork:
         backend = self._backend(informers) if cluster.machine else None
         if isinstance(backend, Links):
             sockets.ports = backend.moved_ports
-        yield ServiceProxy(self._proxy_node(), informers, sockets, events, on_death)
+        if isinstance(self.pods, BridgeNetwork):
+            yield RouteKeeper(self.pods)
         dns = DnsConfig(internal_address(cluster, node), node.dns_port)
-        yield DnsServer(dns, informers, Upstream(servers_of(Path("/etc/resolv.conf"))), on_death)
+        proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
+        yield ServiceProxy(proxy_node, informers, sockets, events, on_death)
+        yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
         if cluster.load_balancer_pool:
             pool = IPv4Network(cluster.load_balancer_pool)
             yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)

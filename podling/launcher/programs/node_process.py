@@ -6,7 +6,7 @@ from pathlib import Path
 
 from prometheus_client import CollectorRegistry, ProcessCollector
 
-from podling.aiokit import components, ids
+from podling.aiokit import components, ids, log_limits
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
@@ -22,13 +22,14 @@ from podling.launcher.kubelet.halt_server import HaltServer
 from podling.launcher.kubelet.power_signal import PowerSignal
 from podling.launcher.layout import Layout
 from podling.launcher.machines.roster_watch import RosterWatch
-from podling.launcher.programs.node_network import NodeNetwork, internal_address
+from podling.launcher.programs.node_network import NodeNetwork, internal_address, machine_address
 from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
 from podling.launcher.this_machine import ThisMachine
 from podling.launcher.timings import PROFILES
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
+from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
@@ -43,6 +44,7 @@ LEASE_RENEWALS = 4
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
     """Run the agent of node `name` until shutdown; pods are left running."""
+    log_limits.limit_repeats()
     return components.run_process(_serve(layout, cluster, cluster.node(name)))
 
 
@@ -98,6 +100,7 @@ def _runtime(
             socket_path=layout.socket(f"{node.name}-cri"),
             state_dir=layout.data(node.name) / "runtime",
             shim_socket=layout.socket(shim_of(node.name)),
+            pod_logs=layout.data(node.name) / "log" / log_directory.PODS,
             image_store=layout.image_store,
             images=ImageTable(layout),
             environment={"PATH": _search_path()},
@@ -144,6 +147,7 @@ def _kubelet_config(
         port=node.kubelet_port,
         max_pods=cluster.max_pods,
         cluster_dns=(internal_address(cluster, node),),
+        machine_address=machine_address(cluster),
         cluster_dns_port=node.dns_port,
         api_port=_api_port(cluster),
         lease_duration=LEASE_RENEWALS * timings.node_lease_renew_interval,

@@ -143,6 +143,7 @@ def _api_config(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=cluster.service_network,
+            cluster_dns=cluster.dns_address,
             advertised=endpoint,
             components=ReplicaComponents(
                 entry.name, endpoint, f"podling:{__version__}", system_wall_clock(), members

@@ -76,3 +76,12 @@ def test_the_source_ranges_also_hold_for_a_client_with_a_route_of_its_own() -> N
     ranges, by_client = (ip_network("10.0.0.0/8"),), ((ip_network("0.0.0.0/0"), route(A)),)
     balancer = balancer_of(replace(route(A, B), source_ranges=ranges, by_client=by_client))
     assert (balancer.order("10.1.1.1", 0), balancer.order("11.1.1.1", 0)) == ((A,), ())
+
+
+def test_an_endpoint_that_timed_out_comes_last_until_one_attempt_succeeds() -> None:
+    balancer = balancer_of(route(A, B))
+    balancer.timed_out(A, 0)
+    assert {balancer.order("client", 1) for _ in range(4)} == {(B, A)}
+    assert [balancer.order("client", 31)[0] for _ in range(6)].count(A) == 1
+    balancer.connected("client", A, 31)
+    assert [balancer.order("client", 31)[0] for _ in range(6)].count(A) == 3

@@ -9,6 +9,7 @@ Every pod has an address of its own on the machine, but programs bind all addres
 | bind [::]:80, IPv6 only     | some port of [::1]: its IPv4 socket is the one that counts      |
 | connect 127.0.0.1:80, ::1   | the pod's address, port 80                                      |
 | connect within the cluster  | the pod's address as the connection's source                    |
+| connect x.y.253.1:80        | the machine's 127.0.0.1:80; this is host.podling.internal       |
 
 Port 0 of all addresses is left alone: the program may mean to call the outside.
 """
@@ -80,6 +81,11 @@ def to_bind(address: Address, pod: IPv4Address, *, only_ipv6: bool) -> Address |
 def to_connect(address: Address, pod: IPv4Address) -> Address | None:
     """What to connect or send to instead; None: as the program says."""
     return address.with_ipv4(pod) if address.ip in ANY | LOCALHOST and address.port else None
+
+
+def machine_address(within: IPv4Address) -> IPv4Address:
+    """The address that stands for the machine in the cluster's /16 that holds `within`."""
+    return IPv4Address(within.packed[:2] + bytes((253, 1)))
 
 
 def needs_source(address: Address, pod: IPv4Address) -> bool:

@@ -65,6 +65,7 @@ class SocketKeeper:
         """
         self._listener = listener
         self._pod = pod
+        self._machine = pod_addresses.machine_address(pod)
         self._records = records
         self._host_network = host_network
         self._ipv4_ports: set[int] = set()
@@ -110,6 +111,9 @@ class SocketKeeper:
             with contextlib.suppress(PermissionError), _duplicate(call) as own:
                 return self._bind(own, wanted)
             found = self._bind_blindly(wanted)
+        elif call.name == "connect" and wanted.ipv4 == self._machine:
+            with _duplicate(call) as own:
+                return _connect_to_machine(own, wanted)
         else:
             found = _translated(self._destination(wanted, call))
             if call.name == "connect" and pod_addresses.needs_source(found, self._pod):
@@ -180,6 +184,20 @@ class SocketKeeper:
             mapped = f"::ffff:{self._pod}" if own.family == socket.AF_INET6 else str(self._pod)
             own.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
             own.bind((mapped, 0))
+
+
+def _connect_to_machine(own: socket.socket, wanted: Address) -> int | None:
+    """Connect to the machine's localhost, without blocking or changing the caller's memory.
+
+    A blocking call goes on in the kernel, which waits for the connection that is under way.
+    """
+    blocking = os.get_blocking(own.fileno())
+    os.set_blocking(own.fileno(), False)
+    try:
+        error = own.connect_ex((str(wanted.with_ipv4(IPv4Address("127.0.0.1")).ip), wanted.port))
+    finally:
+        os.set_blocking(own.fileno(), blocking)
+    return None if blocking and error == errno.EINPROGRESS else error
 
 
 def _is_bound(address: str, port: int, protocol: str) -> bool:

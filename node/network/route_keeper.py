@@ -1,0 +1,53 @@
+"""Puts a node's routes back when the machine has lost them, as it does when a link goes down."""
+
+import asyncio
+import contextlib
+import logging
+import socket
+
+from podling.aiokit.tasks import TaskSet
+from podling.node.network.kernel import netlink
+from podling.node.network.pod_network import BridgeNetwork
+
+log = logging.getLogger(__name__)
+
+_GROUPS = 0x1 | 0x10 | 0x40
+"""linux/rtnetlink.h: RTMGRP_LINK, RTMGRP_IPV4_IFADDR and RTMGRP_IPV4_ROUTE."""
+SETTLE_SECONDS = 1.0
+"""Changes come in bursts, which are checked together."""
+
+
+class RouteKeeper:
+    """A component. The kernel announces every change, so it does nothing at rest."""
+
+    name = "route-keeper"
+
+    def __init__(self, network: BridgeNetwork) -> None:
+        self._network = network
+        self._tasks = TaskSet(self.name)
+
+    async def start(self) -> None:
+        self._tasks.spawn(self._keep(), name="keep")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    async def _keep(self) -> None:
+        with netlink.connect(netlink.ROUTE) as changes:
+            changes.bind((0, _GROUPS))
+            while True:
+                await asyncio.sleep(SETTLE_SECONDS)
+                _drain(changes)
+                try:
+                    if self._network.repair():
+                        log.warning("the machine had lost routes to pods; they are restored")
+                except OSError as error:
+                    log.error("cannot restore the routes to pods: %s", error.strerror)
+                with contextlib.suppress(OSError):  # An overflow is news, too.
+                    await asyncio.get_running_loop().sock_recv(changes, 1)
+
+
+def _drain(changes: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        while changes.recv(1):
+            pass

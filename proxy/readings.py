@@ -1,0 +1,37 @@
+"""What a reader makes of each object of an informer, read again only when that object changes."""
+
+import logging
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from podling.kube.control.informer import Informer
+from podling.kube.objects.meta import Object
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+
+class Readings(Generic[T]):
+    """An object that the reader fails on is logged and left out."""
+
+    def __init__(self, informer: Informer, reader: Callable[[Object], T]) -> None:
+        self._informer = informer
+        self._reader = reader
+        self._values: dict[str, T] = {}
+        self._changed: dict[str, None] = {}
+        informer.subscribe(self._changed.setdefault)
+
+    def current(self) -> list[T]:
+        for key in self._changed:
+            obj = self._informer.get(key)
+            try:
+                if obj is None:
+                    self._values.pop(key, None)
+                else:
+                    self._values[key] = self._reader(obj)
+            except Exception:
+                self._values.pop(key, None)
+                log.exception("%s: %s cannot be read, and is left out", self._informer.source, key)
+        self._changed.clear()
+        return list(self._values.values())
