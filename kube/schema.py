@@ -65,6 +65,17 @@ _IRREGULAR = frozenset({_SCHEMA_TYPE, *_ZERO_IF_LEFT_OUT, *DISABLED_FIELDS})
 
 
 @dataclass(slots=True)
+class GatedField:
+    """A field of a disabled feature gate that an object had."""
+
+    gate: str
+    path: str
+    holder: Object
+    name: str
+    value: Any = None
+
+
+@dataclass(slots=True)
 class Findings:
     """What `check` found."""
 
@@ -74,9 +85,28 @@ class Findings:
     dropped: tuple[str, ...] = ()
     """Warnings about the fields of disabled feature gates."""
     keep_empty: bool = False
-    """Leave empty fields where they are, though the type omits them."""
+    """Leave null, empty and gated fields where they are, though they are not stored."""
     root: str = ""
     """The type of the whole object."""
+    gated: list[GatedField] = field(default_factory=list)
+    """The fields that were dropped."""
+
+    def excuse(self, stored: "Findings") -> None:
+        """Accept in an update what the stored object has too, which another release wrote.
+
+        As upstream does, the fields of a disabled feature gate stay if the stored object uses it.
+        """
+        self.errors = [
+            each for each in self.errors if each.reason == TYPE_INVALID or each not in stored.errors
+        ]
+        known = set(stored.unknown)
+        self.unknown = [each for each in self.unknown if each not in known]
+        in_use = {each.gate for each in stored.gated}
+        for each in self.gated:
+            if each.gate in in_use and each.value is not None:
+                each.holder[each.name] = each.value
+        self.gated = [each for each in self.gated if each.gate not in in_use]
+        self.dropped = _dropped_texts(self.gated)
 
     @property
     def type_errors(self) -> list[FieldError]:
@@ -98,7 +128,7 @@ def check(type_or_kind: str | Kind, obj: Any, *, keep_empty: bool = False) -> Fi
     """Check an object and bring it, in place, into the form that is stored.
 
     Required fields are not demanded below `status`, where upstream fills them with zero values.
-    `keep_empty` is for configurations to apply, which own what they set to zero.
+    `keep_empty` is for configurations to apply, which own what they set to zero or null.
     """
     name = type_of(type_or_kind) if isinstance(type_or_kind, Kind) else type_or_kind
     findings = Findings(keep_empty=keep_empty, root=name)
@@ -109,7 +139,33 @@ def check(type_or_kind: str | Kind, obj: Any, *, keep_empty: bool = False) -> Fi
         _struct(schema_table.find(name), obj, None, findings, strict=True)
     except RecursionError:
         findings.errors.append(FieldError("", TYPE_INVALID, "Invalid value: nested too deeply"))
+    if findings.gated:
+        _drop_gated(findings)
     return findings
+
+
+def _drop_gated(findings: Findings) -> None:
+    """Gated fields have been decoded, so their types count, but nothing else about them."""
+    for each in findings.gated:
+        each.value = each.holder.pop(each.name, None)
+    gated = {each.path for each in findings.gated}
+    findings.errors = [
+        error
+        for error in findings.errors
+        if error.reason == TYPE_INVALID or gated.isdisjoint(_prefixes(error.field))
+    ]
+    findings.dropped = _dropped_texts(findings.gated)
+
+
+def _prefixes(path: str) -> list[str]:
+    return [path, *(path[:index] for index, character in enumerate(path) if character in ".[")]
+
+
+def _dropped_texts(gated: list[GatedField]) -> tuple[str, ...]:
+    return tuple(
+        f"{each.path}: ignored, because the feature gate {each.gate} is disabled"
+        for each in gated[:_DROPPED_MAX]
+    )
 
 
 def unknown_field_texts(findings: Findings) -> list[str]:
@@ -128,7 +184,7 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
             findings.unknown.append(_text((path, name)))
             gone.append(name)
         elif value is None:
-            gone.append(name)
+            gone += () if findings.keep_empty else (name,)
         elif rule.form is _STRING:
             if type(value) is not str or (rule.enum is not None and value not in rule.enum):
                 _string_error(rule, value, (path, name), findings)
@@ -153,9 +209,8 @@ def _irregular(kind: Type, obj: Object, path: _Path, findings: Findings) -> None
     """What kube-apiserver does to a type beyond its published definition."""
     if disabled := DISABLED_FIELDS.get(kind.name):
         for name in disabled:
-            if obj.pop(name, None) is not None and len(findings.dropped) < _DROPPED_MAX:
-                text = f"ignored, because the feature gate {disabled[name]} is disabled"
-                findings.dropped += (f"{_text((path, name))}: {text}",)
+            if obj.get(name) is not None and not findings.keep_empty:
+                findings.gated.append(GatedField(disabled[name], _text((path, name)), obj, name))
     elif kind.name == _SCHEMA_TYPE:
         _nested_schemas(obj, path, findings)
     elif not findings.keep_empty:

@@ -24,6 +24,10 @@ _FREE = frozenset({_RAW_EXTENSION, f"{_PREFIX}apis.meta.v1.FieldsV1"})
 """Objects whose fields are not known. Others of which none is listed have none."""
 
 
+_EMPTY_IS_A_VALUE = {"io.k8s.api.autoscaling.v2.HPAScalingRules": {"policies"}}
+"""Lists that get a default only where they are absent, and are invalid where they are empty."""
+
+
 class Form(IntEnum):
     """What a field's JSON looks like."""
 
@@ -139,6 +143,15 @@ def find(name: str) -> Type:
     return _type(openapi_types(), name)
 
 
+def zero_values(name: str) -> Mapping[str, Any]:
+    """The fields of a built-in type that Go always writes, with their zero values.
+
+    `[]` stands for a list or a map, which is null when it is empty.
+    """
+    zeros: Mapping[str, Any] = _table()["zeros"].get(name, {})
+    return zeros
+
+
 def finder(types: Mapping[str, AnyOpenApi]) -> Find:
     """`find`, over these types besides the built-in ones."""
     known = {**openapi_types(), **types}
@@ -154,7 +167,7 @@ def _type(types: Mapping[str, AnyOpenApi], name: str) -> Type:
         {key: _field(types, one, required=key in required) for key, one in properties.items()},
         required,
         schema.get("x-kubernetes-map-type", ""),
-        frozenset(_table()["omitempty"].get(name, "").split()),
+        frozenset(_table()["omitempty"].get(name, "").split()) - _EMPTY_IS_A_VALUE.get(name, set()),
         bool(schema.get("x-kubernetes-preserve-unknown-fields")),
     )
 

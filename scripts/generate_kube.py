@@ -78,9 +78,10 @@ def generate() -> dict[Path, str]:
     types = {name: SPECIAL.get(name) or clean(schema) for name, schema in definitions().items()}
     add_enums(types)
     add_defaults(types)
+    encoding = {"omitempty": omitempty(types), "zeros": zeros(types)}
     return {
         DATA / "schema.json": lines(
-            {"about": MARK, "release": RELEASE, "types": types, "omitempty": omitempty(types)}
+            {"about": MARK, "release": RELEASE, "types": types, **encoding}
         ),
         DATA / "protobuf.json": lines(protobuf_table(types)),
         DATA / "kinds.json": lines({"about": MARK, "release": RELEASE, "kinds": kinds_table()}),
@@ -172,6 +173,43 @@ def omitempty(types: dict[str, Schema]) -> dict[str, str]:
         if scalars:
             omitted[name] = " ".join(sorted(scalars))
     return omitted
+
+
+SCALAR_ZEROS = {"string": "", "int32": 0, "int64": 0, "double": 0, "bool": False, "bytes": None}
+SPECIAL_ZEROS = {
+    "Quantity": "0",
+    "IntOrString": 0,
+    "Time": None,
+    "MicroTime": None,
+    "RawExtension": None,
+}
+"""Structs with a JSON form of their own."""
+OMITZERO = {(f"{META}.ObjectMeta", "creationTimestamp")}
+"""Structs that are left out when they are zero; the flags do not tell this from `omitempty`."""
+
+
+def zeros(types: dict[str, Schema]) -> dict[str, dict[str, Any]]:
+    """Type -> the fields that Go's JSON encoder always writes -> their zero values.
+
+    `[]` stands for a list or a map, which is null when it is empty.
+    """
+    messages = json.loads(PROTOBUF_FACTS.read_text())["messages"]
+    found: dict[str, dict[str, Any]] = {}
+    for name, schema in types.items():
+        for key, shape, kind, flags in fields_of(messages, message_of(name)):
+            is_struct = shape == "one" and "p" not in flags and "." in kind
+            is_written = "o" not in flags or (is_struct and (name, key) not in OMITZERO)
+            if is_written and key in schema.get("properties", {}):
+                found.setdefault(name, {})[key] = zero_of(shape, kind, flags)
+    return found
+
+
+def zero_of(shape: str, kind: str, flags: str) -> Any:
+    if shape != "one":
+        return []
+    if "p" in flags:
+        return None
+    return SPECIAL_ZEROS.get(kind.rpartition(".")[2], {}) if "." in kind else SCALAR_ZEROS[kind]
 
 
 def fields_of(messages: dict[str, Any], message: str) -> Iterator[tuple[str, str, str, str]]:

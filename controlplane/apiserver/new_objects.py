@@ -74,6 +74,7 @@ class NewObjects:
         object_meta.init_metadata(obj, uid=self._ids(), now=now)
         resource.strategy.default(obj)
         resource.strategy.prepare_create(obj, WriteContext(now, self._user))
+        resource.structure.fill_zeros(obj)
         time = timestamps.format_time(now)
         managed = managed_fields.update(None, obj, resource.schema, MANAGER, time, "", EMPTY)
         key = resource.storage_key(meta.namespace(obj), meta.name(obj))

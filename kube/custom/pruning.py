@@ -5,7 +5,7 @@ by a default; `default` then fills in. Both run on what is written and on what i
 store, because the schema may have changed since.
 """
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -19,60 +19,65 @@ _META_FIELDS = frozenset({"apiVersion", "kind", "metadata"})
 _Path = tuple[Any, str | int] | None
 
 
-def prune(node: Structural, obj: Object) -> list[str]:
+class _Walk(NamedTuple):
+    unknown: list[str]
+    """Paths of the unknown fields found so far."""
+    keep_nulls: bool = False
+
+
+def prune(node: Structural, obj: Object, *, keep_nulls: bool = False) -> list[str]:
     """Drop what the schema does not know, in place; returns the paths of what was unknown, sorted.
 
-    The root's apiVersion, kind and metadata are left alone.
+    The root's apiVersion, kind and metadata are left alone. `keep_nulls` is for server-side apply,
+    where a null is a value.
     """
-    unknown: list[str] = []
-    _prune_object(node, obj, None, unknown, is_resource=True)
-    return sorted(unknown)
+    walk = _Walk([], keep_nulls)
+    _prune_object(node, obj, None, walk, is_resource=True)
+    return sorted(walk.unknown)
 
 
 def prune_value(node: Structural, value: Any) -> list[str]:
     """The same for a value that is no whole resource, such as a default."""
-    unknown: list[str] = []
-    _prune(node, value, None, unknown)
-    return sorted(unknown)
+    walk = _Walk([])
+    _prune(node, value, None, walk)
+    return sorted(walk.unknown)
 
 
-def _prune(node: Structural | None, value: Any, path: _Path, unknown: list[str]) -> None:
+def _prune(node: Structural | None, value: Any, path: _Path, walk: _Walk) -> None:
     if type(value) is dict:
         if node is None:
-            unknown.extend(_text((path, name)) for name in value)
+            walk.unknown.extend(_text((path, name)) for name in value)
             value.clear()
         else:
-            _prune_object(node, value, path, unknown, is_resource=node.embedded)
+            _prune_object(node, value, path, walk, is_resource=node.embedded)
     elif type(value) is list:
         items = node.items if node is not None else None
         if node is not None and node.preserves_unknown:
-            _prune_preserved_list(items, value, path, unknown)
+            _prune_preserved_list(items, value, path, walk)
             return
         for index, item in enumerate(value):
             if type(item) in (dict, list):
-                _prune(items, item, (path, index), unknown)
+                _prune(items, item, (path, index), walk)
 
 
 def _prune_preserved_list(
-    items: Structural | None, values: list[Any], path: _Path, unknown: list[str]
+    items: Structural | None, values: list[Any], path: _Path, walk: _Walk
 ) -> None:
     """Below `x-kubernetes-preserve-unknown-fields` on a list, unknown fields of its items stay."""
     if items is None:
         return
     for index, item in enumerate(values):
         if type(item) is dict:
-            _prune_object(
-                items, item, (path, index), unknown, is_resource=items.embedded, keep=True
-            )
+            _prune_object(items, item, (path, index), walk, is_resource=items.embedded, keep=True)
         elif type(item) is list:
-            _prune_preserved_list(items.items, item, (path, index), unknown)
+            _prune_preserved_list(items.items, item, (path, index), walk)
 
 
 def _prune_object(
     node: Structural,
     obj: Object,
     path: _Path,
-    unknown: list[str],
+    walk: _Walk,
     *,
     is_resource: bool,
     keep: bool = False,
@@ -83,26 +88,28 @@ def _prune_object(
     for name, value in obj.items():
         child = properties.get(name) or additional
         if value is None and child is not None:
-            if not child.nullable and child.default is None:
+            if not child.nullable and child.default is None and not walk.keep_nulls:
                 gone.append(name)
         elif is_resource and name in _META_FIELDS:
             if name == "metadata" and path is not None:
-                _prune_metadata(value, (path, name), unknown)
+                _prune_metadata(value, (path, name), walk)
         elif child is not None or node.allows_additional is not None:
             if type(value) in (dict, list):
-                _prune(child, value, (path, name), unknown)
+                _prune(child, value, (path, name), walk)
         elif not keep:
             gone.append(name)
-            unknown.append(_text((path, name)))
+            walk.unknown.append(_text((path, name)))
     for name in gone:
         del obj[name]
 
 
-def _prune_metadata(metadata: Any, path: _Path, unknown: list[str]) -> None:
+def _prune_metadata(metadata: Any, path: _Path, walk: _Walk) -> None:
     """The metadata of a resource inside this one has the fields that all metadata has."""
     if type(metadata) is dict:
         before = _text(path)
-        unknown.extend(f"{before}.{one}" for one in schema.check(OBJECT_META, metadata).unknown)
+        walk.unknown.extend(
+            f"{before}.{one}" for one in schema.check(OBJECT_META, metadata).unknown
+        )
 
 
 def default(node: Structural, value: Any) -> None:

@@ -64,13 +64,13 @@ class VersionSchema:
     def _find(self) -> schema_table.Find:
         return schema_table.finder(type_table.types_of(*self._names, self._openapi))
 
-    def check(self, obj: Object, *, keep_empty: bool = False) -> Findings:
+    def check(self, obj: Object, *, keep_empty: bool = False, keep_nulls: bool = False) -> Findings:
         """Bring a new state, in place, into the form that is stored: without unknown fields.
 
         Values of the wrong type are found by the validation, but for those of the metadata.
         """
         try:
-            findings = Findings(unknown=pruning.prune(self.node, obj))
+            findings = Findings(unknown=pruning.prune(self.node, obj, keep_nulls=keep_nulls))
         except RecursionError:
             text = "Invalid value: nested too deeply"
             return Findings([FieldError("", TYPE_INVALID, text)])

@@ -79,18 +79,20 @@ def update(
     now: str,
     subresource: str = "",
     reset: FieldSet = EMPTY,
+    empty: Object | None = None,
 ) -> Object:
     """Give a new state its `managedFields`, after any write that is not an apply.
 
     `old` is None for a create. `now` is in the form of `metav1.Time`. `reset` holds the fields
     that this resource or subresource does not write, even if the request has them. An object that
-    lost all its entries is not tracked again before the next apply.
+    lost all its entries is not tracked again before the next apply. A create does not own what
+    `empty` has too: the object of its type in which nothing is set.
     """
     entries = manager_entries.given(old, new, subresource)
     new = _without_entries(new)
     if entries or old is None:
         writer = Writer(manager or UNKNOWN, UPDATE, new["apiVersion"], subresource)
-        write = _Write(_without_entries(old or {}), new, schema, reset)
+        write = _Write(_without_entries(old or empty or {}), new, schema, reset)
         entries = _after_update(entries, write, writer, now)
     return with_entries(new, entries)
 

@@ -10,6 +10,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.patches import manager_entries
 
 _SERVER_OWNED = (
     "uid",
@@ -56,13 +57,17 @@ def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> N
         _check_name(metadata, name)
 
 
-def init_metadata(obj: Object, *, uid: str, now: float) -> None:
+def init_metadata(obj: Object, *, uid: str, now: float, dry_run: bool = False) -> None:
     """Make a body into a new object: what the server owns is the server's."""
     metadata = obj["metadata"]
-    if str(metadata.get("resourceVersion") or "0") != "0":
+    version = metadata.get("resourceVersion") or "0"
+    # Upstream leaves this check to the store, which a dry run never reaches.
+    if str(version) != "0" and not dry_run:
         raise errors.BadRequest("resourceVersion should not be set on objects to be created")
     for field in _SERVER_OWNED:
         metadata.pop(field, None)
+    if version != "0":
+        metadata["resourceVersion"] = version
     metadata["uid"] = uid
     metadata["creationTimestamp"] = timestamps.format_time(now)
 
@@ -76,6 +81,28 @@ def keep_server_fields(new: Object, old: Object) -> None:
         if field in old["metadata"]:
             metadata[field] = old["metadata"][field]
     metadata["resourceVersion"] = old["metadata"]["resourceVersion"]
+
+
+def keep_managers(obj: Object, entries: list[Object]) -> None:
+    """Preparing an update takes metadata from the old object; its managers are known already."""
+    if manager_entries.of(obj) is not entries:
+        metadata = {**obj["metadata"], "managedFields": entries}
+        if not entries:
+            del metadata["managedFields"]
+        obj["metadata"] = metadata
+
+
+def check_version(kind: Kind, new: Object, old: Object, *, is_optional: bool) -> None:
+    """An update names the resourceVersion that it replaces. Raises Conflict or Invalid."""
+    given = meta.resource_version(new)
+    if given and given != "0":
+        if given != meta.resource_version(old):
+            raise errors.Conflict(kind=kind, name=meta.name(old))
+    elif not is_optional:
+        missing = FieldError.invalid(
+            "metadata.resourceVersion", 0, "must be specified for an update"
+        )
+        raise errors.Invalid(kind=kind, name=meta.name(old), errors=[missing])
 
 
 def check_uid(kind: Kind, new: Object, old: Object) -> None:

@@ -67,6 +67,9 @@ SELF = "kube-apiserver"
 NAME_ATTEMPTS = 8
 """How many names are drawn for one object."""
 
+STATUS_WRITES = ("status", "binding")
+"""Subresources that leave the author's part of an object alone."""
+
 _NO_HOOK = NoHook()
 
 #: The lease that a new or changed object of a kind dies with; 0 for none.
@@ -98,6 +101,8 @@ class Call:
 
     version: Resource | None = None
     """The version of the request, if it is not the storage version."""
+    replaces: KeyValue | None = None
+    """What the current attempt at an update replaces."""
 
     def warn(self, texts: Sequence[str]) -> None:
         """Say each once, however often the change is tried."""
@@ -180,14 +185,14 @@ class Registry:
         raise errors.AlreadyExists(kind=resource.kind, name=name, generated=True)
 
     async def _create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
-        strategy, name = resource.strategy, meta.name(obj)
-        object_meta.init_metadata(obj, uid=self._dependencies.ids(), now=call.now)
+        name, uid = meta.name(obj), self._dependencies.ids()
+        object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
         obj = await self._heavy.run(call.weight, _manage, resource, obj, None, call, "")
         admission = Admission(
             CREATE, resource.kind, namespace, name, obj, None, call.user, "", call.options.dry_run
         )
         await self._dependencies.admission.mutate(admission)
-        await self._heavy.run(call.weight, _finish_create, resource.kind, strategy, obj, call)
+        await self._heavy.run(call.weight, _finish_create, resource, obj, call)
         call.warn([resource.warning] if resource.warning else [])
         await self._dependencies.admission.validate(admission)
         result = await self._store(resource, obj, admission, call)
@@ -217,12 +222,13 @@ class Registry:
         kv, newest = await self._begin(resource, namespace, name, dry_run=call.options.dry_run)
         for _ in range(ATTEMPTS):
             weight = weigh(kv.value, waits=resource.waits)
-            call.weight = max(call.weight, weight)
+            call.weight, call.replaces = max(call.weight, weight), kv
             old = await self._heavy.run(weight, resource.load, kv)
             try:
                 new = await self._heavy.run(weight, resource.load, kv)
                 new = await self._heavy.run(call.weight, change, new)
-                _check_version(resource.kind, resource.strategy, new, old)
+                is_optional = resource.strategy.allow_unconditional_update
+                object_meta.check_version(resource.kind, new, old, is_optional=is_optional)
                 admission = await self._prepare_update(resource, new, old, call, subresource)
                 assert admission.obj is not None
                 new = managed_fields.settled(old, admission.obj)
@@ -230,7 +236,7 @@ class Registry:
                 if newest:
                     raise
                 new = old
-            if new is old and (not newest or resource.is_current(kv)):
+            if new is old and (not newest or resource.is_current(kv, old)):
                 if newest:
                     return old
                 kv, newest = await self.get(resource, namespace, name), True
@@ -397,22 +403,12 @@ class Registry:
         return self._dependencies.hooks.get(resource.kind, _NO_HOOK)
 
 
-def _check_version(kind: Kind, strategy: Strategy, new: Object, old: Object) -> None:
-    given = meta.resource_version(new)
-    if given and given != "0":
-        if given != meta.resource_version(old):
-            raise errors.Conflict(kind=kind, name=meta.name(old))
-    elif not strategy.allow_unconditional_update:
-        missing = FieldError.invalid(
-            "metadata.resourceVersion", 0, "must be specified for an update"
-        )
-        raise errors.Invalid(kind=kind, name=meta.name(old), errors=[missing])
-
-
-def _finish_create(kind: Kind, strategy: Strategy, obj: Object, call: Call) -> None:
+def _finish_create(resource: Resource, obj: Object, call: Call) -> None:
     """What follows admission. Raises errors.Invalid."""
+    kind, strategy = resource.kind, resource.strategy
     strategy.default(obj)
     strategy.prepare_create(obj, call.context())
+    resource.structure.fill_zeros(obj, ("status",))
     _judge(kind, meta.name(obj), version_rules.validate(strategy, obj, None, call.version), call)
     call.warn(strategy.warnings(obj))
 
@@ -421,32 +417,18 @@ def _finish_update(
     kind: Kind, strategy: Strategy, new: Object, old: Object, call: Call, subresource: str
 ) -> None:
     """What follows admission. Raises errors.Invalid."""
-    wrong: list[FieldError] = []
     entries = manager_entries.of(new)
     if subresource == "status":
         strategy.prepare_status(new, old, call.context())
-        wrong = object_meta.finalizer_errors(new, old)
-        wrong += version_rules.validate_status(strategy, new, old, call.version)
     elif subresource in ("", "scale"):
         strategy.prepare_update(new, old, call.context())
-        wrong = object_meta.finalizer_errors(new, old)
-        wrong += version_rules.validate(strategy, new, old, call.version)
     elif part := strategy.parts.get(subresource):
         part.prepare(new, old)
-        wrong = part.validate(new, old)
-    _keep_managers(new, entries)
+    wrong = version_rules.update_errors(strategy, new, old, call.version, subresource)
+    object_meta.keep_managers(new, entries)
     _judge(kind, meta.name(old), wrong, call)
-    if subresource not in ("status", "binding"):  # warnings are for the author of the spec
+    if subresource not in STATUS_WRITES:  # warnings are for the author of the spec
         call.warn(strategy.warnings(new))
-
-
-def _keep_managers(obj: Object, entries: list[Object]) -> None:
-    """Preparing an update takes metadata from the old object; its managers are known already."""
-    if manager_entries.of(obj) is not entries:
-        metadata = {**obj["metadata"], "managedFields": entries}
-        if not entries:
-            del metadata["managedFields"]
-        obj["metadata"] = metadata
 
 
 def _judge(kind: Kind, name: str, found: list[FieldError], call: Call) -> None:
@@ -465,15 +447,16 @@ def _manage(
     """
     call.warn(object_meta.deduplicate_owners(new))
     resource.strategy.default(new)
+    resource.structure.fill_zeros(new, ("status",) if subresource in STATUS_WRITES else None)
+    if old is not None and subresource != "binding":
+        resource.upgrade(old, new)
     if call.applies or subresource == "binding":
         return new
-    if old is not None:
-        # One that was stored before a field had a default would else count as changed in it.
-        resource.strategy.default(old)
     now, reset = timestamps.format_time(call.now), resource.reset.get(subresource, EMPTY)
     if call.version is not None:
         return version_rules.manage(call.version, old, new, call.manager, now, subresource)
-    return managed_fields.update(old, new, resource.schema, call.manager, now, subresource, reset)
+    schema, empty = resource.schema, resource.structure.empty()
+    return managed_fields.update(old, new, schema, call.manager, now, subresource, reset, empty)
 
 
 def _raise_invalid(kind: Kind, name: str, wrong: list[FieldError]) -> None:

@@ -6,6 +6,7 @@ demands, they are checked in the version of the request. Pure but for a webhook.
 
 import copy
 
+from podling.controlplane.apiserver.registry.object_meta import finalizer_errors
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.kube.objects.errors import FieldError
@@ -30,7 +31,33 @@ def validate(
     return version.strategy.validate_update(*_converted(version, new, old))
 
 
-def validate_status(
+def update_errors(
+    strategy: Strategy, new: Object, old: Object, version: Resource | None, subresource: str
+) -> list[FieldError]:
+    """What is wrong with an update through a subresource, or "" for the object itself.
+
+    What would be wrong with an update that changes nothing does not count: an object that an
+    earlier release accepted can still be labeled, finalized, given a status, and corrected.
+    """
+    errors = _update_errors(strategy, new, old, version, subresource)
+    if not errors or not strategy.tolerates_stored_errors or subresource in strategy.parts:
+        return errors
+    known = _update_errors(strategy, old, old, version, subresource)
+    return [error for error in errors if error not in known]
+
+
+def _update_errors(
+    strategy: Strategy, new: Object, old: Object, version: Resource | None, subresource: str
+) -> list[FieldError]:
+    if subresource == "status":
+        return finalizer_errors(new, old) + _validate_status(strategy, new, old, version)
+    if subresource in ("", "scale"):
+        return finalizer_errors(new, old) + validate(strategy, new, old, version)
+    part = strategy.parts.get(subresource)
+    return part.validate(new, old) if part else []
+
+
+def _validate_status(
     strategy: Strategy, new: Object, old: Object, version: Resource | None
 ) -> list[FieldError]:
     """What is wrong with a write to `/status`."""
@@ -48,7 +75,8 @@ def manage(
     )
     assert after is not None
     reset = version.reset.get(subresource, EMPTY)
-    managed = managed_fields.update(before, after, version.schema, manager, now, subresource, reset)
+    schema, empty = version.schema, version.structure.empty()
+    managed = managed_fields.update(before, after, schema, manager, now, subresource, reset, empty)
     return managed_fields.with_entries(new, manager_entries.of(managed))
 
 

@@ -38,16 +38,20 @@ def accept(
     validation: str,
     duplicates: Sequence[str] = (),
     partial: bool = False,
+    stored: Callable[[], Object] | None = None,
 ) -> list[str]:
     """Bring `obj` into the form that is stored; the warnings that its author should get.
 
     `check` knows the kind's structure, or that of a subresource's body where it differs. A
     `partial` object is a configuration to apply: required fields may be missing, and unknown ones
-    that its own check lets pass are pruned with a warning. Raises Undecodable or errors.Invalid.
+    that its own check lets pass are pruned with a warning. `stored` returns a copy of the object
+    that is replaced: what is wrong with that too is accepted. Raises Undecodable or errors.Invalid.
     """
     findings = check(obj)
     if not (findings.errors or findings.unknown or findings.dropped or duplicates):
         return []
+    if stored is not None:
+        findings.excuse(check(stored()))
     if wrong_types := findings.type_errors:
         first = wrong_types[0]
         is_whole = first.message.startswith("json: ")  # it names the field itself

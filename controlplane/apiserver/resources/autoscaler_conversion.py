@@ -98,7 +98,7 @@ def autoscaler_v1(obj: Object) -> Object:
     annotations = {
         name: value for name, value in meta.annotations(obj).items() if name not in ANNOTATIONS
     }
-    metrics, measured = spec.pop("metrics", []), status.pop("currentMetrics", [])
+    metrics, measured = spec.pop("metrics", []), status.pop("currentMetrics", None) or []
     busy = [_cpu_utilization(metric, "target") for metric in metrics]
     others = [metric for metric, used in zip(metrics, busy, strict=True) if used is None]
     for part, field, values in (

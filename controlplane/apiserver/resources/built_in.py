@@ -52,6 +52,10 @@ SERVED = frozenset(
 )  # fmt: skip
 """Subresources that are built; the others answer that they are not."""
 VERSION_RULES: Mapping[str, VersionRules] = {"events.k8s.io/v1 Event": validate_new_event}
+DEPRECATIONS = {
+    kinds.COMPONENT_STATUS: "v1 ComponentStatus is deprecated in v1.19+",
+    kinds.ENDPOINTS: "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
+}
 RETURN_DELETED_OBJECTS = frozenset(
     {
         kinds.CSI_DRIVER, kinds.CSI_NODE, kinds.DEVICE_CLASS, kinds.DEVICE_TAINT_RULE,
@@ -71,8 +75,9 @@ def built_in(config: StrategyConfig) -> list[Resource]:
         for (name, row), kind in zip(kinds.rows().items(), kinds.BUILT_IN, strict=True)
         if "delete" in row["verbs"]
     }
-    for name, (stored, to_stored, from_stored) in SECOND_VERSIONS.items():
+    for name, (stored, to_first, to_second) in SECOND_VERSIONS.items():
         second = resources[name]
+        to_stored, from_stored = _filling(resources[stored], to_first), _filling(second, to_second)
         first_schema, second_schema = _schemas(resources[stored], second, to_stored, from_stored)
         first = resources[stored] = replace(
             resources[stored],
@@ -98,6 +103,20 @@ def unstored(handled: Collection[Kind]) -> list[Resource]:
         if kind in handled
     ]
     return named + [resource for resource in measured() if resource.kind in handled]
+
+
+def _filling(target: Resource, convert: Convert) -> Convert:
+    """A conversion whose results have the zero values of the `target` version, and no others."""
+
+    def converted(obj: Object) -> Object:
+        result = convert(obj)
+        for name in schema_table.find(target.structure.type_name).omitempty.intersection(result):
+            if not result[name]:
+                del result[name]
+        target.structure.fill_zeros(result)
+        return result
+
+    return converted
 
 
 def _schemas(
@@ -141,7 +160,7 @@ def _resource(
         names=Names(
             kind.kind.lower(), naming.SHORT_NAMES.get(name, ()), naming.CATEGORIES.get(name, ())
         ),
-        verbs=tuple(row["verbs"]),
+        verbs=("get", "list") if kind == kinds.COMPONENT_STATUS else tuple(row["verbs"]),
         storage_prefix=f"/registry/{naming.STORAGE_PREFIXES.get(name, kind.plural)}/",
         structure=BuiltInStructure(kind),
         schema=Schema(schema.type_of(kind), schema_table.find),
@@ -151,6 +170,7 @@ def _resource(
         reset=_reset(strategy) if "status" in subresources else {},
         selectable=selectable_fields.of(kind),
         returns_deleted_object=kind in RETURN_DELETED_OBJECTS,
+        deprecation=DEPRECATIONS.get(kind, ""),
         warning=inactive.warning(kind),
     )
 

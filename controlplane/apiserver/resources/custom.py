@@ -1,6 +1,6 @@
 """The records of a CustomResourceDefinition: one for each version that is served."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -238,8 +238,14 @@ class CustomStructure:
         self.list_type_name = type_table.type_name(kind.group, kind.version, list_kind)
         self._version, self._schema, self._text = kind.version, schema, text
 
-    def check(self, obj: Object, *, keep_empty: bool = False) -> Findings:
-        return self._schema.check(obj, keep_empty=keep_empty)
+    def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
+        return self._schema.check(obj, keep_empty=keep_empty, keep_nulls=keep_empty or merged)
+
+    def fill_zeros(self, obj: Object, only: Container[str] | None = None) -> None:
+        """Only built-in types have zero values."""
+
+    def empty(self) -> Object:
+        return {}
 
     def components(self) -> Mapping[str, Object]:
         crd = self._text.load()

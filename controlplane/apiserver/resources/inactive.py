@@ -19,7 +19,7 @@ REASONS: Final[Mapping[Kind, str]] = {
     kinds.CSI_DRIVER: _NO_DRIVERS,
     kinds.CSI_STORAGE_CAPACITY: _NO_DRIVERS,
     kinds.FLOW_SCHEMA: _NO_QUEUES,
-    kinds.INGRESS: "there is no ingress controller; one that you install finds them",
+    kinds.INGRESS: "Podling has no ingress controller; one that you install serves it",
     kinds.MUTATING_ADMISSION_POLICY: _NO_POLICIES,
     kinds.MUTATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
     kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
@@ -38,4 +38,6 @@ REASONS: Final[Mapping[Kind, str]] = {
 def warning(kind: Kind) -> str:
     """The warning for creating an object of `kind`; empty where something acts on it."""
     reason = REASONS.get(kind)
+    if kind == kinds.INGRESS:  # One may be installed, so it is not true that nothing acts on it.
+        return REASONS[kind]
     return f"nothing acts on this {kind.kind} yet: {reason}" if reason else ""

@@ -3,7 +3,7 @@
 Source: k8s.io/metrics `pkg/apis/metrics/v1beta1`; metrics-server for the columns.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Container, Mapping
 from typing import Any
 
 from podling.controlplane.apiserver.resources.record import Names, Resource
@@ -69,8 +69,14 @@ class MetricsStructure:
         self.type_name = f"{_TYPES}.{kind.kind}"
         self.list_type_name = f"{_TYPES}.{kind.list_kind}"
 
-    def check(self, obj: Object, *, keep_empty: bool = False) -> Findings:
+    def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
         return Findings()
+
+    def fill_zeros(self, obj: Object, only: Container[str] | None = None) -> None:
+        """Only built-in types have zero values."""
+
+    def empty(self) -> Object:
+        return {}
 
     def components(self) -> Mapping[str, Object]:
         return self._schemas("#/components/schemas/")

@@ -145,9 +145,19 @@ class Resource:
         obj = encoded.load(self.kind, kv, self.restore)
         return obj if self.migrate is None else self.migrate(obj)
 
-    def is_current(self, kv: KeyValue) -> bool:
+    def upgrade(self, old: Object, new: Object) -> None:
+        """Give `old` what `new` has got: the defaults and zero values of this release.
+
+        An object that an earlier release stored without them would otherwise count as changed.
+        """
+        self.strategy.default(old)
+        self.structure.fill_zeros(old, [name for name in new if new[name] != old.get(name, ...)])
+
+    def is_current(self, kv: KeyValue, upgraded: Object) -> bool:
         """Whether a value has the form that is written now: then no change is nothing to write."""
-        return self.restore is None or encoded.is_current(self.kind, kv)
+        if self.restore is None:
+            return encoded.dump(upgraded) == kv.value
+        return encoded.is_current(self.kind, kv)
 
     @property
     def waits(self) -> bool:

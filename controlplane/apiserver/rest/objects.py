@@ -1,6 +1,7 @@
 """The verbs of a resource: decodes a request, calls the registry, renders the result."""
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 
 import orjson
@@ -47,6 +48,7 @@ from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.field_errors import FieldError
+from podling.kube.objects.filling import fill, section
 from podling.kube.objects.meta import Object
 from podling.kube.patches import applied_check, managed_fields
 from podling.kube.patches.field_sets import EMPTY
@@ -190,13 +192,23 @@ class RestObjects:
     async def update(self, request: ObjectRequest) -> ApiResponse:
         """A PUT, of the object or of its status."""
         call = self.call(request, "UpdateOptions")
-        obj = await self.body(request, call)
-        object_meta.check_identity(request.stored.kind, obj, request.namespace, request.name)
-        body = orjson.dumps(obj)
+        decoded = await self.decoded(request, call)
+        obj, change = decoded.obj, partial(_accept_again, request, call)
+        # What is invalid or dropped in a new object may be fine here: the stored one decides.
+        with suppress(errors.Invalid):
+            obj = await self._heavy.run(
+                call.weight, _accept, request, obj, call, decoded.duplicates
+            )
+            if not call.warnings:
+                object_meta.check_identity(
+                    request.stored.kind, obj, request.namespace, request.name
+                )
+                change = partial(_replace_with, orjson.dumps(obj))
+        call.warnings.clear()
         # Some kinds are created by a PUT; not if it is meant for an object that was there.
         known = meta.uid(obj) or meta.resource_version(obj)
         creates = request.resource.strategy.allow_create_on_update and not known
-        return await self._upsert(request, lambda _: _loads(body), call, creates=creates)
+        return await self._upsert(request, change, call, creates=creates)
 
     async def _upsert(
         self,
@@ -219,6 +231,7 @@ class RestObjects:
         # So far the request is authorised only to update or to patch.
         creation = replace(request.route, verb="create")
         await self._access.authorize(routes.attributes(call.user, creation))
+        call.replaces = None
         first = await self._heavy.run(call.weight, change, None)
         object_meta.check_no_uid(request.kind, first)
         first["metadata"].pop("resourceVersion", None)  # there is no state to compare it with
@@ -290,8 +303,9 @@ class RestObjects:
             )
         )  # fmt: skip
         configuration |= named
-        metadata = configuration.setdefault("metadata", {})
-        if metadata.setdefault("name", request.name) != request.name:
+        metadata = section(configuration, "metadata")
+        fill(metadata, "name", request.name)
+        if metadata["name"] != request.name:
             raise errors.BadRequest(
                 f"the name of the object ({metadata['name']}) does not match the name on the URL "
                 f"({request.name})"
@@ -395,14 +409,25 @@ def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequenc
     """The object in the version that is stored. Raises for a structure that is not the kind's."""
     resource, kind = request.resource, request.kind
     _check_kind(kind, obj)
-    check: Check = resource.structure.check
+    check: Check = partial(resource.structure.check, merged=call.applies)
     if request.route.subresource == "status":
         check = partial(ignoring_spec, check)
-    found = accept(
-        kind, check, obj, validation=call.options.field_validation, duplicates=duplicates
-    )
-    call.warn(found)
+    kv, validation = call.replaces, call.options.field_validation
+    stored = None if kv is None else lambda: resource.from_stored(request.stored.load(kv))
+    call.warn(accept(kind, check, obj, validation=validation, duplicates=duplicates, stored=stored))
     return resource.to_stored(obj)
+
+
+def _accept_again(request: ObjectRequest, call: Call, old: Object | None) -> Object:
+    """The body of a PUT, judged beside the object that it replaces."""
+    decoded = bodies.decode(request.http.header("content-type"), request.http.body)
+    obj = _accept(request, decoded.obj, call, decoded.duplicates)
+    object_meta.check_identity(request.stored.kind, obj, request.namespace, request.name)
+    return obj
+
+
+def _replace_with(body: bytes, old: Object | None) -> Object:
+    return _loads(body)
 
 
 def _loads(body: bytes) -> Object:

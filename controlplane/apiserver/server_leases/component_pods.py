@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from podling.controlplane.apiserver.server_leases.endpoint_reconciler import Plan
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.slice_plan import Create, Remove, Replace, Write
+from podling.kube import zero_values
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 
@@ -78,7 +79,17 @@ def _hash(pod: Object) -> str | None:
 
 
 def _to_status(pod: Object, status: Object) -> list[Write]:
-    return [] if pod.get("status") == status else [Replace({**pod, "status": status})]
+    return (
+        []
+        if _as_stored(pod.get("status")) == _as_stored(status)
+        else [Replace({**pod, "status": status})]
+    )
+
+
+def _as_stored(status: Object | None) -> Object:
+    pod = {"status": copy.deepcopy(status)}
+    zero_values.fill("io.k8s.api.core.v1.Pod", pod, ("status",))
+    return pod
 
 
 def _not_ready(status: Object) -> Object:

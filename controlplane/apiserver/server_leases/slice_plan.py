@@ -14,7 +14,7 @@ knows, its slice is the same to the letter, so that neither corrects the other.
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.kube.objects import meta
@@ -110,7 +110,7 @@ def _to_have(wanted: Object, now: Object | None) -> Iterator[Write]:
 
 
 def _says(now: Object, wanted: Object) -> bool:
-    same: list[Any] = [now.get(field) == wanted[field] for field in ("endpoints", "ports")]
+    same = [(now.get(name) or []) == (wanted[name] or []) for name in ("endpoints", "ports")]
     return all(same) and _is_of_service(now)
 
 

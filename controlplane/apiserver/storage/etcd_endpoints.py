@@ -69,6 +69,7 @@ class EtcdMember:
         self.kv = rpc_pb2_grpc.KVStub(channel)
         self.leases = rpc_pb2_grpc.LeaseStub(channel)
         self.watches = rpc_pb2_grpc.WatchStub(channel)
+        self.maintenance = rpc_pb2_grpc.MaintenanceStub(channel)
         self.avoided_until = 0.0
 
 

@@ -3,9 +3,13 @@
 It restricts itself to the requests kube-apiserver sends (KV.Range, KV.Txn with one compare,
 KV.Compact, Lease.LeaseGrant, Watch with previous values), so whatever serves a kube-apiserver
 serves this; only `put_all` takes a transaction over many keys. All reads are linearizable.
+
+An old etcd may send a progress notification ahead of the events that it covers. With such a member
+a watch follows all keys: every revision then arrives as an event, and notifications are not needed.
 """
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
@@ -14,6 +18,7 @@ import grpc.aio
 
 from podling.controlplane.apiserver.storage import etcd_errors
 from podling.controlplane.apiserver.storage.etcd_endpoints import (
+    NO_ANSWER,
     EtcdConfig,
     EtcdEndpoints,
     EtcdMember,
@@ -34,6 +39,16 @@ from podling.controlplane.etcdpb import kv_pb2, rpc_pb2
 # Ends a watch when the member it runs on has lost the leader (etcd's WithRequireLeader).
 REQUIRE_LEADER = (("hasleader", "true"),)
 FIRST_REVISION = 1
+
+
+def has_reliable_progress(version: str) -> bool:
+    """Whether an etcd never reports progress ahead of events; the versions are kube-apiserver's.
+
+    >>> [has_reliable_progress(each) for each in ("3.4.23", "3.4.31", "3.5.12", "3.6.0", "")]
+    [False, True, False, True, False]
+    """
+    number = tuple(map(int, re.findall("[0-9]+", version)[:3]))
+    return (3, 4, 31) <= number < (3, 5) or number >= (3, 5, 13)
 
 
 class EtcdStorage:
@@ -138,7 +153,11 @@ class EtcdStorage:
     async def _watch_at(
         self, member: EtcdMember, start: bytes, end: bytes, after_revision: int
     ) -> "EtcdWatch":
-        watch = EtcdWatch(member.watches.Watch(metadata=REQUIRE_LEADER))
+        is_reliable = has_reliable_progress(await self._version_of(member))
+        call = member.watches.Watch(metadata=REQUIRE_LEADER)
+        watch = EtcdWatch(call) if is_reliable else AllKeysWatch(call, start, end, after_revision)
+        if not is_reliable:
+            start, end = b"\0", b"\0"
         create = rpc_pb2.WatchCreateRequest(
             key=start, range_end=end, start_revision=after_revision + 1, prev_kv=True
         )
@@ -154,6 +173,17 @@ class EtcdStorage:
                 ) from error
             raise
         return watch
+
+    async def _version_of(self, member: EtcdMember) -> str:
+        """Empty if the member does not tell. Raises Unavailable."""
+        try:
+            status = await member.maintenance.Status(rpc_pb2.StatusRequest(), timeout=self._timeout)
+        except grpc.aio.AioRpcError as error:
+            if error.code() in NO_ANSWER:
+                text = f"{member.address} did not begin the watch within {self._timeout:g} s"
+                raise Unavailable(f"{text}: {error.details()}") from error
+            return ""
+        return str(status.version)
 
     async def grant_lease(self, ttl: int) -> int:
         request = rpc_pb2.LeaseGrantRequest(TTL=ttl)
@@ -268,6 +298,24 @@ class EtcdWatch:
         """Closing cancels the call, and so its reader and writer; their own tasks go on."""
         task = asyncio.current_task()
         return self._closed and task is not None and not task.cancelling()
+
+
+class AllKeysWatch(EtcdWatch):
+    """A watch of all keys that hands on those in [start, end), and knows its own progress."""
+
+    def __init__(self, call: Any, start: bytes, end: bytes, after_revision: int) -> None:
+        super().__init__(call)
+        self._start, self._end = start, end
+        self._revision = after_revision
+
+    async def __aiter__(self) -> AsyncIterator[WatchBatch]:
+        async for batch in super().__aiter__():
+            if batch.events:
+                self._revision = batch.revision
+            yield WatchBatch([one for one in batch.events if self._covers(one)], self._revision)
+
+    def _covers(self, event: Event) -> bool:
+        return self._start <= event.kv.key and (self._end == b"\0" or event.kv.key < self._end)
 
 
 def _compare(key: bytes, mod_revision: int) -> rpc_pb2.Compare:

@@ -21,6 +21,7 @@ class BaseStrategy:
 
     allow_unconditional_update = True
     allow_create_on_update = False
+    tolerates_stored_errors = True
     parts: Mapping[str, Part] = MappingProxyType({})
     orphans = False
     orphan_warning = ""

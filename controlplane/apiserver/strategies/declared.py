@@ -6,9 +6,9 @@ from types import MappingProxyType
 from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
-from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, immutable
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 #: Dotted path -> the value that an absent field gets, or an empty text.

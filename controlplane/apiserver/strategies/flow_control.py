@@ -6,7 +6,6 @@ Source: kube-apiserver's `apis/flowcontrol/validation`, texts included.
 import math
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, fill_fields
-from podling.controlplane.apiserver.strategies.filling import fill_zero, section
 from podling.controlplane.apiserver.strategies.flow_control_objects import (
     MANDATORY_LEVELS,
     MANDATORY_SCHEMAS,
@@ -29,6 +28,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, section
 from podling.kube.objects.meta import Object
 
 EXEMPT = "exempt"

@@ -11,7 +11,8 @@ The pipeline (podling.controlplane.apiserver.registry.registry) calls a strategy
 The functions that change an object do so in place: it belongs to the request. The old object
 changes only in that `prepare_update` gives it the defaults that it was stored without. Structure
 (types, unknown fields) has been checked against the schema before, which also dropped nulls and
-wrote quantities in their canonical form.
+wrote quantities in their canonical form. After the first `default`, the fields that Go always
+writes are there with their zero values, which include null (`podling.kube.zero_values`).
 
 The pipeline itself owns name generation, uid, creationTimestamp, deletionTimestamp,
 resourceVersion and namespace/name agreement with the URL. The strategy owns everything of a kind
@@ -64,6 +65,10 @@ class Strategy(Protocol):
     @property
     def allow_create_on_update(self) -> bool:
         """A PUT to a name that does not exist creates the object."""
+
+    @property
+    def tolerates_stored_errors(self) -> bool:
+        """An update may keep the errors that an update without changes would have."""
 
     @property
     def status_metadata(self) -> tuple[str, ...]:

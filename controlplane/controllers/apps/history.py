@@ -17,7 +17,7 @@ import orjson
 from podling.controlplane.controllers import adoption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_controller
-from podling.kube import kinds
+from podling.kube import kinds, pod_templates
 from podling.kube.kinds import Kind
 from podling.kube.objects import generated_names, meta
 from podling.kube.objects.errors import AlreadyExists, NotFound
@@ -43,12 +43,21 @@ def plan(owner: Object, revisions: Sequence[Object], hash_label: str) -> History
     data = template_patch(owner)
     newest = max((one["revision"] for one in revisions), default=0)
     same = [one for one in revisions if one.get("data") == data]
+    same = same or [one for one in revisions if _has_template(one, owner["spec"]["template"])]
     if not same:
         return HistoryPlan(create=_new(owner, data, newest + 1, hash_label))
     current = max(same, key=lambda one: int(one["revision"]))
     if current["revision"] < newest:
         return HistoryPlan(renumber={**current, "revision": newest + 1})
     return HistoryPlan(current=current)
+
+
+def _has_template(revision: Object, template: Object) -> bool:
+    """Whether a revision is of this template, even if another release has stored it."""
+    match revision.get("data"):
+        case {"spec": {"template": dict(own)}}:
+            return pod_templates.are_equivalent(own, template)
+    return False
 
 
 def template_patch(owner: Object) -> Object:

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import orjson
 
+from podling.kube import pod_templates
 from podling.kube.objects import generated_names, meta
 from podling.kube.objects.meta import Object
 
@@ -53,7 +54,8 @@ def template_hash(template: Object, collisions: int) -> str:
 
 def has_template(replica_set: Object, template: Object) -> bool:
     """Whether a ReplicaSet is of this template, but for the label that the hash adds."""
-    return _without_hash(replica_set["spec"]["template"]) == _without_hash(template)
+    own, wanted = _without_hash(replica_set["spec"]["template"]), _without_hash(template)
+    return own == wanted or pod_templates.are_equivalent(own, wanted)
 
 
 def _without_hash(template: Object) -> Object:
@@ -69,7 +71,10 @@ def _without_hash(template: Object) -> Object:
 def find_new(deployment: Object, replica_sets: Iterable[Object]) -> Object | None:
     """The ReplicaSet of the current template: of several, the oldest."""
     template = deployment["spec"]["template"]
-    matching = [one for one in replica_sets if has_template(one, template)]
+    every, exact = list(replica_sets), _without_hash(template)
+    # Nearly always one is equal, which saves normalizing all the old ones.
+    matching = [one for one in every if _without_hash(one["spec"]["template"]) == exact]
+    matching = matching or [one for one in every if has_template(one, template)]
     return min(matching, key=age_order, default=None)
 
 

@@ -59,6 +59,7 @@ NEEDED: dict[str, Object] = {
         }
     },
     "ClusterTrustBundle": {"spec": {"trustBundle": certificates.AUTHORITY}},
+    "MutatingAdmissionPolicyBinding": {"spec": {"policyName": "a"}},
     "DeviceTaintRule": {"spec": {"taint": {"key": "a", "effect": "NoSchedule"}}},
     "events.events.k8s.io": {
         "type": "Normal",

@@ -24,7 +24,7 @@ AGGREGATE_TO: Mapping[str, str] = {
     "system:aggregate-to-admin": "admin",
     "system:aggregate-to-edit": "edit",
     "system:aggregate-to-view": "view",
-    "system:aggregated-metrics-reader": "view",
+    "podling:aggregated-metrics-reader": "view",
 }
 
 _HEALTH = "/healthz /livez /readyz"
@@ -70,7 +70,8 @@ _FOR_PEOPLE: Mapping[str, Sequence[Object]] = {
         allow(WRITE, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
     ],
     # Upstream's comes with metrics-server.
-    "system:aggregated-metrics-reader": [allow(READ, "metrics.k8s.io", "nodes pods")],
+    # Not named as metrics-server's role, which its manifest creates.
+    "podling:aggregated-metrics-reader": [allow(READ, "metrics.k8s.io", "nodes pods")],
     "system:aggregate-to-view": [
         allow(
             READ, CORE,

@@ -4,7 +4,6 @@ Source: kube-apiserver's `apis/admissionregistration/validation`, texts included
 """
 
 from podling.controlplane.apiserver.strategies.admissionregistration.expressions import expression
-from podling.controlplane.apiserver.strategies.filling import fill, items, section
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
     check,
@@ -24,6 +23,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill, items, section
 from podling.kube.objects.meta import Object
 
 OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")

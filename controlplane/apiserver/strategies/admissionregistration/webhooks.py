@@ -9,7 +9,6 @@ from podling.controlplane.apiserver.strategies.admissionregistration.match_rules
     match_conditions,
 )
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill, items
 from podling.controlplane.apiserver.strategies.validation.rules import (
     check,
     each,
@@ -28,6 +27,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill, items
 from podling.kube.objects.meta import Object
 
 REVIEW_VERSIONS = ("v1", "v1beta1")

@@ -2,7 +2,6 @@
 
 from podling.controlplane.apiserver.strategies.admissionregistration.webhooks import service_port
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
@@ -16,6 +15,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
 from podling.kube.objects import conditions, meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill
 from podling.kube.objects.meta import Object
 
 AVAILABLE = "Available"

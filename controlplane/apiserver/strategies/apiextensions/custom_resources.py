@@ -23,6 +23,8 @@ class CustomResourceStrategy(BaseStrategy):
 
     allow_unconditional_update = False
     has_generation = True
+    tolerates_stored_errors = False
+    """Its validation ratchets by upstream's rules: `self > oldSelf` must fail without a change."""
 
     def __init__(self, kind: Kind, schema: VersionSchema, parts: Mapping[str, Any]) -> None:
         """`parts` are the version's `subresources`."""

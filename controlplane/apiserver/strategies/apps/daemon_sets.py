@@ -4,7 +4,6 @@ from typing import ClassVar
 
 from podling.controlplane.apiserver.strategies.apps.workloads import WorkloadStrategy, is_nothing
 from podling.controlplane.apiserver.strategies.declared import Defaults
-from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import rules
 from podling.controlplane.apiserver.strategies.validation.rules import (
@@ -13,6 +12,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 ROLLING_UPDATE, ON_DELETE = "RollingUpdate", "OnDelete"
@@ -39,6 +39,8 @@ class DaemonSetStrategy(WorkloadStrategy):
 
     def default(self, obj: Object) -> None:
         super().default(obj)
+        if TEMPLATE_GENERATION not in meta.annotations(obj):
+            _count_templates(obj, 0)  # As upstream's conversion does, so that a create owns it.
         strategy = obj["spec"]["updateStrategy"]
         if strategy["type"] == ROLLING_UPDATE:
             rolling = section(strategy, "rollingUpdate")
@@ -67,7 +69,7 @@ def _template_generation(obj: Object) -> int:
 
 def _count_templates(obj: Object, generation: int) -> None:
     annotations = {**meta.annotations(obj), TEMPLATE_GENERATION: str(generation)}
-    obj["metadata"]["annotations"] = annotations
+    section(obj, "metadata")["annotations"] = annotations
 
 
 def _validate_update(strategy: Object, path: str) -> list[FieldError]:

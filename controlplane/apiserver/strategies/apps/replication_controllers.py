@@ -9,12 +9,12 @@ from podling.controlplane.apiserver.strategies.apps.workloads import (
     validate_selected,
 )
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.filling import section
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_template
 from podling.controlplane.apiserver.strategies.validation.rules import not_negative, required
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import default_pod_template
 
 
 class ReplicationControllerStrategy(DeclaredStrategy):

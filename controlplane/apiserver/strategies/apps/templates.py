@@ -1,13 +1,13 @@
 """What other objects are made from or go back to: PodTemplate and ControllerRevision."""
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import section
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_template
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_template
 from podling.controlplane.apiserver.strategies.pod.pod_warnings import pod_template_warnings
 from podling.controlplane.apiserver.strategies.validation.rules import not_negative
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import default_pod_template
 
 
 class PodTemplateStrategy(DeclaredStrategy):

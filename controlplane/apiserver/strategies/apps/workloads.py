@@ -4,8 +4,6 @@ from collections.abc import Sequence
 from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.filling import section
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_template
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_template
 from podling.controlplane.apiserver.strategies.pod.pod_warnings import (
     pod_name_warnings,
@@ -19,7 +17,9 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import default_pod_template
 
 RECREATE, ROLLING_UPDATE = "Recreate", "RollingUpdate"
 

@@ -8,7 +8,6 @@ from podling.controlplane.apiserver.strategies.autoscaling.metric_validation imp
     validate_reference,
 )
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.validation import rules
 from podling.controlplane.apiserver.strategies.validation.resource_validation import (
     validate_quantity,
@@ -19,6 +18,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     not_negative,
 )
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 DEFAULT_METRICS = [

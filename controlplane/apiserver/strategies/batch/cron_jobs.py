@@ -9,13 +9,13 @@ from podling.controlplane.apiserver.strategies.batch.jobs import (
     job_spec_warnings,
 )
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.filling import section
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_template
 from podling.controlplane.apiserver.strategies.pod.pod_warnings import pod_name_warnings
 from podling.controlplane.apiserver.strategies.validation.rules import not_negative, one_of
 from podling.kube.objects import cron, meta
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import default_pod_template
 
 NAME_MAX = 52
 """A job is called after its CronJob and the minute: 11 characters more."""

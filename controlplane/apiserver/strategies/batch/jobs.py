@@ -8,8 +8,6 @@ from podling.controlplane.apiserver.strategies.batch.job_status_validation impor
 )
 from podling.controlplane.apiserver.strategies.batch.job_validation import validate_job_spec
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill, section
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_template
 from podling.controlplane.apiserver.strategies.pod.pod_warnings import (
     pod_name_warnings,
     pod_template_warnings,
@@ -18,7 +16,9 @@ from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import rules, values_validation
 from podling.kube.objects import conditions, meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill, section
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import default_pod_template
 
 INDEXED = "Indexed"
 CONTROLLER_UID, JOB_NAME = "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name"
@@ -46,15 +46,18 @@ class JobStrategy(DeclaredStrategy):
         spec = section(obj, "spec")
         default_pod_template(section(spec, "template"))
         default_job_spec(spec)
-        labels = meta.labels(spec["template"])
+        labels = spec["template"]["metadata"].get("labels")
         if labels and not meta.labels(obj):
-            section(obj, "metadata")["labels"] = dict(labels)
+            section(obj, "metadata")["labels"] = labels  # Shared, so that `prepare_create` knows.
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
         if not obj["spec"].get("manualSelector"):
+            own = obj["metadata"].get("labels")
+            inherits = not own or own is obj["spec"]["template"]["metadata"].get("labels")
             _select_own_pods(obj)
-            self.default(obj)  # A job without labels gets the new ones of its template.
+            if inherits:  # A job without labels of its own gets the new ones of its template too.
+                obj["metadata"]["labels"] = dict(meta.labels(obj["spec"]["template"]))
 
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}

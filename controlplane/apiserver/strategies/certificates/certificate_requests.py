@@ -14,7 +14,6 @@ from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.certificates import pem_blocks
 from podling.controlplane.apiserver.strategies.certificates.signers import signer_name
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
     validate_metadata,
@@ -38,6 +37,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 from podling.kube.kinds import CERTIFICATE_SIGNING_REQUEST
 from podling.kube.objects import conditions, names, timestamps
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 APPROVED, DENIED, FAILED = "Approved", "Denied", "Failed"

@@ -3,7 +3,6 @@
 import re
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
-from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.pod.pod_validation import TAINT_EFFECTS
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
@@ -17,6 +16,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import check, va
 from podling.controlplane.apiserver.strategies.validation.value_rules import unique
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 NAME_LABEL = "kubernetes.io/metadata.name"

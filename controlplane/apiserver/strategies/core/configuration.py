@@ -4,10 +4,10 @@ import base64
 import binascii
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
-from podling.controlplane.apiserver.strategies.filling import fill_zero, section
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, section
 from podling.kube.objects.meta import Object
 
 MAX_BYTES = 1024 * 1024

@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Iterator
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import items
 from podling.controlplane.apiserver.strategies.validation import rules
 from podling.controlplane.apiserver.strategies.validation.resource_validation import (
     NameRule,
@@ -16,6 +15,7 @@ from podling.controlplane.apiserver.strategies.validation.resource_validation im
 )
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import items
 from podling.kube.objects.meta import Object
 from podling.kube.objects.quantity import NANO
 

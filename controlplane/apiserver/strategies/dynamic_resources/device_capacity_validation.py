@@ -25,7 +25,7 @@ def validate_request_policy(capacity: Object, path: str) -> list[FieldError]:
             "at the same time"
         )
         return [FieldError.forbidden(path, detail)]
-    if "default" not in policy:
+    if policy.get("default") is None:
         return [FieldError.required(f"{path}.default", f"required when {given[0]} is defined")]
     validate = _validate_values if given == ["validValues"] else _validate_range
     errors = validate(policy, parsed(capacity["value"]), f"{path}.{given[0]}")

@@ -13,7 +13,6 @@ from podling.controlplane.apiserver.strategies.dynamic_resources.device_rules im
     pool_name,
     toleration,
 )
-from podling.controlplane.apiserver.strategies.filling import fill_zero, items
 from podling.controlplane.apiserver.strategies.storage.persistent_volume_sources import driver_name
 from podling.controlplane.apiserver.strategies.validation.affinity_validation import (
     validate_node_selector,
@@ -44,6 +43,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, items
 from podling.kube.objects.meta import Object
 
 ALL, EXACT_COUNT = "All", "ExactCount"

@@ -14,7 +14,6 @@ from podling.controlplane.apiserver.strategies.dynamic_resources.device_rules im
     pool_name,
     qualified_name,
 )
-from podling.controlplane.apiserver.strategies.filling import fill, items
 from podling.controlplane.apiserver.strategies.storage.persistent_volume_sources import driver_name
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation.affinity_validation import (
@@ -38,6 +37,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import names, timestamps
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill, items
 from podling.kube.objects.meta import Object
 
 MAX_DEVICES, MAX_RICH_DEVICES = 128, 64

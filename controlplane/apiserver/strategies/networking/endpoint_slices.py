@@ -4,7 +4,6 @@ from ipaddress import ip_address
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
-from podling.controlplane.apiserver.strategies.filling import fill, fill_zero, items
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.controlplane.apiserver.strategies.validation.rules import check, each, matches
@@ -13,6 +12,7 @@ from podling.controlplane.apiserver.strategies.validation.values_validation impo
 from podling.kube.kinds import Kind
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill, fill_zero, items
 from podling.kube.objects.meta import Object
 
 ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
@@ -44,8 +44,7 @@ class EndpointSliceStrategy(BaseStrategy):
         self._allow_loopback = allow_loopback
 
     def default(self, obj: Object) -> None:
-        fill(obj, "endpoints", [])
-        for endpoint in obj["endpoints"]:
+        for endpoint in items(obj, "endpoints"):
             fill(endpoint, "conditions", {})
         for port in items(obj, "ports"):
             fill(port, "name", "")

@@ -1,7 +1,6 @@
 """Endpoints (core/v1), which EndpointSlices have replaced."""
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill_zero, items
 from podling.controlplane.apiserver.strategies.validation import ip_validation
 from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, each, one_of
 from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
@@ -9,6 +8,7 @@ from podling.controlplane.apiserver.strategies.validation.values_validation impo
 from podling.kube.kinds import Kind
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, items
 from podling.kube.objects.meta import Object
 
 

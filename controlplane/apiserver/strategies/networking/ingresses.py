@@ -8,7 +8,6 @@ from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.base import new_errors
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill
 from podling.controlplane.apiserver.strategies.validation import ip_validation
 from podling.controlplane.apiserver.strategies.validation.rules import (
     check,
@@ -26,6 +25,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 from podling.controlplane.apiserver.strategies.validation.values_validation import port_number
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill
 from podling.kube.objects.meta import Object
 
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill_zero, items, section
 from podling.controlplane.apiserver.strategies.validation import ip_validation
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
@@ -20,6 +19,7 @@ from podling.controlplane.apiserver.strategies.validation.values_validation impo
     port_number_or_name,
 )
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, items, section
 from podling.kube.objects.meta import Object
 
 DIRECTIONS = {"ingress": "from", "egress": "to"}

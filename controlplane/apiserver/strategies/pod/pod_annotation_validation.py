@@ -5,15 +5,15 @@ Source: kube-apiserver's `ValidatePodSpecificAnnotations`, texts included.
 
 import re
 
-from podling.controlplane.apiserver.strategies.filling import items
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import CONTAINER_LISTS
 from podling.controlplane.apiserver.strategies.pod.security_annotations import (
     APP_ARMOR,
     validate_profile_annotation,
 )
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import items
 from podling.kube.objects.meta import MIRROR, Object
+from podling.kube.objects.pod_defaults import CONTAINER_LISTS
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,9}")

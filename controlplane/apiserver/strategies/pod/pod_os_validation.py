@@ -1,9 +1,9 @@
 """Validation of pod fields that its operating system does not support."""
 
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import containers_with_paths
 from podling.controlplane.apiserver.strategies.validation.rules import one_of, value_at
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import containers_with_paths
 
 _SHARED = ("appArmorProfile", "seLinuxOptions", "seccompProfile", "runAsUser", "runAsGroup")
 _POD = (

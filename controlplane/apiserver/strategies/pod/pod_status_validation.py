@@ -3,7 +3,6 @@
 Source: kube-apiserver's `ValidatePodStatusUpdate`, texts included.
 """
 
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import containers_with_paths
 from podling.controlplane.apiserver.strategies.validation import ip_validation, rules
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
@@ -24,6 +23,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import containers_with_paths
 
 #: Statuses -> the containers they are about. Those for debugging never start again.
 _STATUSES = {

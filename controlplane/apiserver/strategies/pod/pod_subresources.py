@@ -6,13 +6,13 @@ Everything else of the pod stays what it was. Source: kube-apiserver's
 
 import copy
 
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import default_pod_level_resources
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_spec
 from podling.controlplane.apiserver.strategies.strategy import Part
 from podling.controlplane.apiserver.strategies.validation.rules import same
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import MIRROR, Object
+from podling.kube.objects.pod_defaults import default_pod_level_resources
 from podling.kube.objects.qos import qos_class
 
 _RESIZED = ("cpu", "memory")

@@ -70,7 +70,6 @@ def validate_pod_spec(spec: Object, path: str, *, is_pod: bool) -> list[FieldErr
     for field, choices in (("restartPolicy", RESTART_POLICIES), ("dnsPolicy", DNS_POLICIES)):
         errors += values_validation.one_of(spec, field, choices, path)
     errors += validate_labels(spec.get("nodeSelector") or {}, f"{path}.nodeSelector")
-    errors += values_validation.not_negative(spec, "terminationGracePeriodSeconds", path)
     errors += validate_tolerations(spec, path)
     errors += _validate_names(spec, path)
     errors += validate_affinity(spec.get("affinity") or {}, f"{path}.affinity")

@@ -5,13 +5,13 @@ Source: kube-apiserver's `GetWarningsForPod`; kubectl prints these in yellow.
 
 from collections.abc import Iterable, Iterator
 
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import CONTAINER_LISTS
 from podling.controlplane.apiserver.strategies.pod.port_warnings import port_warnings
 from podling.controlplane.apiserver.strategies.pod.security_annotations import profile_warnings
 from podling.controlplane.apiserver.strategies.pod.volume_warnings import overlapping_paths
 from podling.controlplane.apiserver.strategies.validation.resource_validation import parsed
 from podling.kube.objects import meta, names
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import CONTAINER_LISTS
 from podling.kube.objects.quantity import NANO
 
 _NODE_LABELS = {

@@ -8,11 +8,6 @@ from podling.controlplane.apiserver.strategies.pod.pod_annotation_validation imp
     validate_pod_annotation_update,
     validate_pod_annotations,
 )
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import (
-    default_pod,
-    default_pod_level_resources,
-    merge_label_keys,
-)
 from podling.controlplane.apiserver.strategies.pod.pod_status_validation import validate_pod_status
 from podling.controlplane.apiserver.strategies.pod.pod_subresources import POD_PARTS
 from podling.controlplane.apiserver.strategies.pod.pod_update_validation import (
@@ -31,6 +26,11 @@ from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube.objects import conditions
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import (
+    default_pod,
+    default_pod_level_resources,
+    merge_label_keys,
+)
 from podling.kube.objects.qos import qos_class
 
 FINISHED = frozenset({"Succeeded", "Failed"})

@@ -5,8 +5,8 @@ All containers of a pod share its addresses, so this looks at all of them togeth
 
 from collections.abc import Iterator
 
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import CONTAINER_LISTS
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import CONTAINER_LISTS
 
 
 def port_warnings(spec: Object, path: str) -> Iterator[str]:

@@ -4,13 +4,13 @@ Source: kube-apiserver's `ValidateSeccompPodAnnotations`, `ValidateAppArmorPodAn
 `applyAppArmorVersionSkew`, texts included.
 """
 
-from podling.controlplane.apiserver.strategies.filling import section
 from podling.controlplane.apiserver.strategies.pod.mount_validation import relative_path
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import containers_with_paths
 from podling.controlplane.apiserver.strategies.validation.rules import value_at
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import containers_with_paths
 
 POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
 SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"

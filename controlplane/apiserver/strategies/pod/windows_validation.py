@@ -6,12 +6,12 @@ Source: kube-apiserver's `validateWindowsSecurityContextOptions` and
 
 import re
 
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import containers_with_paths
 from podling.controlplane.apiserver.strategies.validation.rules import check, value_at
 from podling.controlplane.apiserver.strategies.validation.value_rules import pointer, text
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import containers_with_paths
 
 _OPTIONS = "securityContext.windowsOptions"
 _LABEL = "[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?"

@@ -3,7 +3,6 @@
 from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.filling import fill_zero, items, section
 from podling.controlplane.apiserver.strategies.storage.persistent_volume_sources import driver_name
 from podling.controlplane.apiserver.strategies.storage.persistent_volumes import INLINE_RULES
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
@@ -35,6 +34,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, items, section
 from podling.kube.objects.meta import Object
 
 TOKEN_WARNING = (
@@ -135,17 +135,15 @@ class CSINodeStrategy(DeclaredStrategy):
     )
 
     def default(self, obj: Object) -> None:
-        drivers = section(obj, "spec")
-        if drivers.get("drivers") is None:
-            drivers["drivers"] = []
+        section(obj, "spec")
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
-        obj.pop("status", None)  # volume health is an alpha feature: off
+        obj["status"] = {}  # volume health is an alpha feature: off
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
         super().prepare_update(new, old, context)
-        new.pop("status", None)
+        new["status"] = {}
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         """A driver that is there stays as it is, but for how many volumes it can attach."""

@@ -4,7 +4,6 @@ import copy
 from typing import Any, ClassVar
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
-from podling.controlplane.apiserver.strategies.filling import fill_zero, section
 from podling.controlplane.apiserver.strategies.storage.persistent_volumes import (
     CLASS_ANNOTATION,
     VOLUME_MODES,
@@ -25,6 +24,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import choice, text, value
 from podling.kube.objects import meta, names, quantity
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, section
 from podling.kube.objects.meta import Object
 
 STORAGE = "spec.resources.requests.storage"
@@ -143,6 +143,7 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
         if not same(_fixed(new, old), _fixed(old, old)):
             errors.append(FieldError.forbidden("spec", _FROZEN))
         errors += immutable(after, before, ("volumeMode",))
+        errors += _validate_class_annotation(new, old)
         return errors + _validate_smaller(new, old) + _validate_attributes(new, old)
 
     def warnings(self, obj: Object) -> list[str]:
@@ -160,6 +161,20 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
                     "must be an integer"
                 )
         return warnings
+
+
+def _validate_class_annotation(new: Object, old: Object) -> list[FieldError]:
+    """The annotation is as immutable as the field, which may take its place."""
+    after, before = (meta.annotations(each).get(CLASS_ANNOTATION) for each in (new, old))
+    is_moved = (
+        old["spec"].get("storageClassName") is None
+        and new["spec"].get("storageClassName") == before
+        and after is None
+    )
+    if (after or "") == (before or "") or is_moved:
+        return []
+    path = f"metadata.annotations.{CLASS_ANNOTATION}"
+    return [FieldError.invalid(path, after or "", "field is immutable")]
 
 
 def _agree_on_source(spec: Object, before: Object) -> None:

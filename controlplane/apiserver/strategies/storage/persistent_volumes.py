@@ -3,7 +3,6 @@
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, fill_fields
-from podling.controlplane.apiserver.strategies.filling import fill_zero, section
 from podling.controlplane.apiserver.strategies.storage.persistent_volume_sources import (
     DEFAULTS,
     SOURCES,
@@ -32,6 +31,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
 )
 from podling.kube.objects import meta, names, quantity, timestamps
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import fill_zero, section
 from podling.kube.objects.meta import Object
 
 ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")

@@ -3,7 +3,6 @@
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.filling import items
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
     each,
@@ -14,6 +13,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import text, unique, value
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
+from podling.kube.objects.filling import items
 from podling.kube.objects.meta import Object
 
 PARAMETERS = 512

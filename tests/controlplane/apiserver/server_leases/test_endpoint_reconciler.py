@@ -120,7 +120,7 @@ async def addresses(api: Api) -> list[str]:
     return sorted(
         f"{each['addresses'][0]}:{found['ports'][0]['port']}"
         for found in listed
-        for each in found["endpoints"]
+        for each in found["endpoints"] or ()
     )
 
 

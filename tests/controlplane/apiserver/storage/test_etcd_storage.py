@@ -161,3 +161,25 @@ async def test_who_writes_to_a_watch_while_it_is_closed_goes_on() -> None:
             await watch.close()
             with pytest.raises(Unavailable, match="the watch is over: it was closed"):
                 await writing
+
+
+async def test_progress_never_overtakes_events(endpoint: str) -> None:
+    """An etcd before 3.4.25 answers a progress request at once, while the watch is catching up."""
+    storage = EtcdStorage(EtcdConfig([endpoint]))
+    await storage.start()
+    try:
+        first = await storage.put(b"/progress/a", b"", expected_revision=0)
+        last = await storage.put(b"/elsewhere", b"", expected_revision=0)
+        watch = await storage.watch(b"/progress/", b"/progress0", after_revision=first.revision - 1)
+        await watch.request_progress()
+        keys = []
+        async with asyncio.timeout(PATIENCE):
+            async for batch in watch:
+                keys += [event.kv.key for event in batch.events]
+                if batch.revision >= last.revision:
+                    break
+                await watch.request_progress()
+        await watch.close()
+        assert keys == [b"/progress/a"]
+    finally:
+        await storage.stop()

@@ -4,10 +4,10 @@ from collections.abc import Callable
 import pytest
 
 from podling.controlplane.apiserver.strategies import STRATEGIES
-from podling.controlplane.apiserver.strategies.pod.pod_defaults import pull_policy
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
+from podling.kube.objects.pod_defaults import pull_policy
 from podling.kube.objects.qos import qos_class
 from tests.controlplane.apiserver.strategies.objects import container, pod
 

@@ -5,23 +5,25 @@ gets what `default_pod_spec` sets; only a Pod of its own gets requests from limi
 links on top (`default_pod`).
 """
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
-from podling.controlplane.apiserver.strategies.filling import (
+from podling.kube.objects import quantity
+from podling.kube.objects.filling import (
     fill,
     fill_zero,
     items,
     section,
 )
-from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import HUGE_PAGES, total
 
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 FILE_MODE = 0o644
 
+_REFERENCE = re.compile(r"([^/\s]+/)?[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*)?", re.ASCII)
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _PROBE_DEFAULTS = {
     "timeoutSeconds": 1,
@@ -120,7 +122,8 @@ def _default_container(container: Object) -> None:
 
 def pull_policy(image: str) -> str:
     """`Always` for an image whose tag is `latest` or left out, else `IfNotPresent`."""
-    if "@" in image:
+    # Upstream finds no tag in what is not a valid reference, such as a repository in upper case.
+    if "@" in image or not _REFERENCE.fullmatch(image):
         return "IfNotPresent"
     tag = image.rpartition("/")[2].partition(":")[2]
     return "Always" if tag in ("", "latest") else "IfNotPresent"

@@ -1,0 +1,104 @@
+"""The fields that Go's JSON encoder writes even where nobody has set them.
+
+A field without `omitempty` is written as `""`, `0`, `false` or `null`, and a struct that is not a
+pointer as `{}`. An empty list is `null` too, because kube-apiserver stores objects as protobuf,
+which cannot tell it from an absent one. Clients that compare objects, such as Argo CD, need this.
+
+>>> role = {"rules": []}
+>>> fill("io.k8s.api.rbac.v1.Role", role)
+>>> role
+{'rules': None, 'metadata': {}}
+"""
+
+from collections.abc import Container
+from functools import cache
+from typing import Any, NamedTuple
+
+from podling.kube import schema_table
+from podling.kube.objects.meta import Object
+from podling.kube.schema_table import Form
+
+
+class _Plan(NamedTuple):
+    """What to do with a struct. It leads only to the types that have something to fill in."""
+
+    scalars: tuple[tuple[str, Any], ...]
+    """Fields with their zero values; None for pointers and times."""
+    collections: tuple[str, ...]
+    structs: tuple[str, ...]
+    below: tuple[tuple[str, Form, "_Plan"], ...]
+    """Fields that are structs, or lists or maps of them."""
+
+
+def fill(type_name: str, obj: Object, only: Container[str] | None = None) -> None:
+    """Add the zero values to an object, in place; with `only`, to those top-level fields."""
+    plan = _root_plan(type_name)
+    if only is not None:
+        plan = _Plan(
+            tuple(each for each in plan.scalars if each[0] in only),
+            tuple(name for name in plan.collections if name in only),
+            tuple(name for name in plan.structs if name in only),
+            tuple(each for each in plan.below if each[0] in only),
+        )
+    _fill(plan, obj)
+
+
+@cache
+def empty(type_name: str) -> Object:
+    """The object in which nothing is set. It is shared, and must not be changed."""
+    obj: Object = {}
+    fill(type_name, obj)
+    return obj
+
+
+def _fill(plan: _Plan, obj: Any) -> None:
+    if type(obj) is not dict:
+        return
+    scalars, collections, structs, below = plan
+    for name, zero in scalars:
+        if obj.get(name) is None:
+            obj[name] = zero
+    for name in collections:
+        if not obj.get(name):
+            obj[name] = None
+    for name in structs:
+        if obj.get(name) is None:
+            obj[name] = {}
+    for name, form, inner in below:
+        if (value := obj.get(name)) is None:
+            continue
+        if form is Form.STRUCT:
+            _fill(inner, value)
+        else:
+            for item in value.values() if type(value) is dict else value:
+                _fill(inner, item)
+
+
+@cache
+def _root_plan(type_name: str) -> _Plan:
+    return _plan(type_name, (), is_checked=True)
+
+
+def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Plan:
+    """`is_checked`: `schema.check` demands the required strings here, as it does outside `status`.
+
+    Leaving those out keeps the walk away from most lists, such as a container's `volumeMounts`.
+    """
+    kind, zeros = schema_table.find(type_name), schema_table.zero_values(type_name)
+    scalars = tuple(
+        (name, zero)
+        for name, zero in zeros.items()
+        if zero not in ([], {}) and not (is_checked and zero == "" and name in kind.required)
+    )
+    below = []
+    for name, field in kind.fields.items():
+        inner = field.item or field
+        # Only the schemas in a CustomResourceDefinition contain themselves; they have no zeros.
+        if inner.form is Form.STRUCT and inner.type_name not in (*parents, type_name):
+            checked = is_checked and (bool(parents) or name != "status")
+            plan = _plan(inner.type_name, (*parents, type_name), is_checked=checked)
+            if any(plan):
+                below.append((name, field.form, plan))
+    collections = tuple(name for name, zero in zeros.items() if zero == [])
+    structs = tuple(name for name, zero in zeros.items() if zero == {})
+    return _Plan(scalars, collections, structs, tuple(below))

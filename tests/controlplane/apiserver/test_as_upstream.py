@@ -1,0 +1,78 @@
+"""Small behaviors in which programs can tell API servers apart. The values are kube-apiserver's."""
+
+import pytest
+
+from podling.kube import kinds
+from podling.kube.objects.pod_defaults import pull_policy
+from tests.controlplane.apiserver.api import CONFIG_MAPS, config_map
+from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS, crontab, define
+from tests.controlplane.apiserver.smallest import smallest
+
+
+async def test_fields_that_go_always_writes_are_there(api):
+    def create(kind, **fields):
+        return api.create(kind.path("default"), smallest(kind) | fields)
+
+    assert (await create(kinds.ROLE, rules=[]))["rules"] is None
+    assert (await create(kinds.POD_DISRUPTION_BUDGET))["spec"] == {}
+    assert (await create(kinds.STATEFUL_SET))["spec"]["serviceName"] == ""
+    assert (await create(kinds.HORIZONTAL_POD_AUTOSCALER))["status"]["currentMetrics"] is None
+
+
+async def test_an_applied_null_conflicts_with_the_value_of_another_manager(api):
+    path, given = kinds.DEPLOYMENT.path("default", "a"), smallest(kinds.DEPLOYMENT)
+    await api.apply(path, given | {"spec": given["spec"] | {"replicas": 3}}, "first")
+    null = given | {"spec": given["spec"] | {"replicas": None}}
+    content_type = "application/apply-patch+yaml"
+    refused = await api.ask("PATCH", f"{path}?fieldManager=b", null, content_type=content_type)
+    assert refused.status == 409
+    assert (await api.apply(path, null)).json["spec"]["replicas"] == 1
+
+
+async def test_an_applied_null_in_a_custom_resource_is_validated(api):
+    await define(api)
+    reply = await api.apply(f"{CRONTABS}/a", crontab(replicas=None))
+    assert (reply.status, "must be of type integer" in reply.json["message"]) == (422, True)
+    assert "replicas" not in (await api.create(CRONTABS, crontab(replicas=None)))["spec"]
+
+
+async def test_only_a_dry_run_may_create_with_a_resource_version(api):
+    body = config_map("a", resourceVersion="5")
+    assert (await api.post(f"{CONFIG_MAPS}?dryRun=All", body)).status == 201
+    assert (await api.post(CONFIG_MAPS, body)).status == 400
+
+
+async def test_component_statuses_cannot_be_watched_and_are_deprecated(api):
+    resources = (await api.get("/api/v1")).json["resources"]
+    verbs = {each["name"]: each["verbs"] for each in resources}
+    assert verbs["componentstatuses"] == ["get", "list"]
+    for plural in ("componentstatuses", "endpoints"):
+        assert "is deprecated in v1." in (await api.get(f"/api/v1/{plural}")).headers["Warning"]
+
+
+async def test_the_class_annotation_of_a_claim_is_immutable(api):
+    kind = kinds.PERSISTENT_VOLUME_CLAIM
+    await api.create(kind.path("default"), smallest(kind))
+    change = {"metadata": {"annotations": {"volume.beta.kubernetes.io/storage-class": "b"}}}
+    assert (await api.patch(kind.path("default", "a"), change)).status == 422
+
+
+async def test_an_empty_list_of_scaling_policies_is_invalid(api):
+    kind = kinds.HORIZONTAL_POD_AUTOSCALER
+    given = smallest(kind)
+    given["spec"]["behavior"] = {"scaleDown": {"policies": []}}
+    assert (await api.post(kind.path("default"), given)).status == 422
+
+
+async def test_a_job_without_labels_gets_all_those_of_its_pods(api):
+    given = smallest(kinds.JOB)
+    given["spec"]["template"]["metadata"] = {"labels": {"a": "b"}}
+    labels = (await api.create(kinds.JOB.path("default"), given))["metadata"]["labels"]
+    assert (labels["a"], labels["job-name"]) == ("b", "a")
+
+
+@pytest.mark.parametrize(
+    ("image", "policy"), [("My-Image", "IfNotPresent"), ("Host:5000/a", "Always"), ("a", "Always")]
+)
+def test_an_invalid_image_has_no_tag(image, policy):
+    assert pull_policy(image) == policy
