@@ -136,7 +136,7 @@ def read_objects(directory: Path) -> list[Object]:
 
 async def compare(configs: list[Path], objects: list[Object], ignored: str) -> bool:
     """Print the differences; returns whether there are none."""
-    servers = [Server(connect(each)) for each in configs]
+    servers = [Server(kubeconfig.transport(kubeconfig.load(each))) for each in configs]
     paths: Counter[str] = Counter()
     agree = total = 0
     try:
@@ -159,10 +159,6 @@ async def compare(configs: list[Path], objects: list[Object], ignored: str) -> b
         print(f"{count:5} {path}")
     print(f"{agree} of {total} objects agree")
     return agree == total
-
-
-def connect(path: Path) -> HttpTransport:
-    return kubeconfig.load(path).transport()
 
 
 def main() -> int:

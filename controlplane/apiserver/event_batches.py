@@ -71,6 +71,7 @@ class EventBatches:
         call = self._registry.call(user, agent=user.name.removeprefix("system:"))
         object_meta.init_metadata(event, uid=self._ids(), now=call.now)
         strategy.default(event)
+        resource.structure.fill_zeros(event)
         time = timestamps.format_time(call.now)
         event = managed_fields.update(None, event, resource.schema, call.manager, time, "", EMPTY)
         await self._registry.admit(Admission(CREATE, EVENT, namespace, name, event, None, user))

@@ -47,6 +47,7 @@ from podling.controlplane.controllers.identity.cluster_role_aggregation import (
 from podling.controlplane.controllers.identity.token_secrets import TokenSecretsController
 from podling.controlplane.controllers.nodes.cloud_nodes import CloudNodeController
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
+from podling.controlplane.controllers.nodes.first_kubelet import AfterFirstKubelet
 from podling.controlplane.controllers.nodes.node_autoscaler import (
     NodeAutoscaler,
     NodeAutoscalerConfig,
@@ -184,9 +185,9 @@ class ControllerManager:
             self._housekeeping,
         )
         # Not selectable: no node becomes Ready without its range of addresses.
-        found: list[Component] = [
-            NodeIpamController(self._context.named("cidrAllocator"), self._range)
-        ]
+        # Without any other controller it waits for a real node, and so leaves a test's Nodes alone.
+        ipam = NodeIpamController(self._context.named("cidrAllocator"), self._range)
+        found: list[Component] = [ipam if self._enabled else AfterFirstKubelet(self._context, ipam)]
         if self._provider and (config := self._config.node_autoscaler):
             found.append(NodeAutoscaler(self._context, config, self._provider))
         for area in areas:
