@@ -10,8 +10,8 @@ which cannot tell it from an absent one. Clients that compare objects, such as A
 {'rules': None, 'metadata': {}}
 """
 
-from collections.abc import Container
-from functools import cache
+from collections.abc import Iterable
+from functools import cache, lru_cache
 from typing import Any, NamedTuple
 
 from podling.kube import schema_table
@@ -30,17 +30,9 @@ class _Plan(NamedTuple):
     """Fields that are structs, or lists or maps of them."""
 
 
-def fill(type_name: str, obj: Object, only: Container[str] | None = None) -> None:
+def fill(type_name: str, obj: Object, only: Iterable[str] | None = None) -> None:
     """Add the zero values to an object, in place; with `only`, to those top-level fields."""
-    plan = _root_plan(type_name)
-    if only is not None:
-        plan = _Plan(
-            tuple(each for each in plan.scalars if each[0] in only),
-            tuple(name for name in plan.collections if name in only),
-            tuple(name for name in plan.structs if name in only),
-            tuple(each for each in plan.below if each[0] in only),
-        )
-    _fill(plan, obj)
+    _fill(_root_plan(type_name) if only is None else _partial_plan(type_name, tuple(only)), obj)
 
 
 @cache
@@ -77,6 +69,17 @@ def _fill(plan: _Plan, obj: Any) -> None:
 @cache
 def _root_plan(type_name: str) -> _Plan:
     return _plan(type_name, (), is_checked=True)
+
+
+@lru_cache(maxsize=1024)
+def _partial_plan(type_name: str, only: tuple[str, ...]) -> _Plan:
+    plan = _root_plan(type_name)
+    return _Plan(
+        tuple(each for each in plan.scalars if each[0] in only),
+        tuple(name for name in plan.collections if name in only),
+        tuple(name for name in plan.structs if name in only),
+        tuple(each for each in plan.below if each[0] in only),
+    )
 
 
 def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Plan:

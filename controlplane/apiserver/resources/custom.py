@@ -1,6 +1,6 @@
 """The records of a CustomResourceDefinition: one for each version that is served."""
 
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -241,7 +241,7 @@ class CustomStructure:
     def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
         return self._schema.check(obj, keep_empty=keep_empty, keep_nulls=keep_empty or merged)
 
-    def fill_zeros(self, obj: Object, only: Container[str] | None = None) -> None:
+    def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Only built-in types have zero values."""
 
     def empty(self) -> Object:

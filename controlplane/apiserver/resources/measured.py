@@ -3,7 +3,7 @@
 Source: k8s.io/metrics `pkg/apis/metrics/v1beta1`; metrics-server for the columns.
 """
 
-from collections.abc import Collection, Container, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from podling.controlplane.apiserver.resources.record import Names, Resource
@@ -72,7 +72,7 @@ class MetricsStructure:
     def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
         return Findings()
 
-    def fill_zeros(self, obj: Object, only: Container[str] | None = None) -> None:
+    def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Only built-in types have zero values."""
 
     def empty(self) -> Object:

@@ -1,6 +1,6 @@
 """What the objects of a kind look like, whether Kubernetes or a definition says it."""
 
-from collections.abc import Container, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Protocol
 
 from podling.kube import schema, zero_values
@@ -26,7 +26,7 @@ class Structure(Protocol):
         `merged` result of an apply keeps the nulls of a custom resource, for validation to judge.
         """
 
-    def fill_zeros(self, obj: Object, only: Container[str] | None = None) -> None:
+    def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Add the fields that upstream always writes; with `only`, to those top-level fields."""
 
     def empty(self) -> Object:
@@ -49,7 +49,7 @@ class BuiltInStructure:
     def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
         return schema.check(self.type_name, obj, keep_empty=keep_empty)
 
-    def fill_zeros(self, obj: Object, only: Container[str] | None = None) -> None:
+    def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         zero_values.fill(self.type_name, obj, only)
 
     def empty(self) -> Object:
