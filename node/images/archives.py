@@ -1,6 +1,6 @@
 """Images as files: what `docker save`, `podman save`, `skopeo copy` and `podling image save` write.
 
-Two formats are read, as a tar archive (also compressed by gzip) or as a folder: the OCI image
+Two formats are read, as a tar archive (also compressed) or as a folder: the OCI image
 layout, and the older one of Docker, whose `manifest.json` names plain tar files. What is written
 is an OCI layout with such a `manifest.json` beside it, so that every engine can load it.
 """
@@ -8,6 +8,8 @@ is an OCI layout with such a `manifest.json` beside it, so that every engine can
 import hashlib
 import io
 import json
+import os
+import re
 import shutil
 import tarfile
 import tempfile
@@ -15,29 +17,31 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any, Final
 
-from podling.node.images import descriptors, references
+from podling.node.images import descriptors, layers, overlay, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import NAME, Image, ImageStore
 from podling.node.images.references import Reference
 
 FULL_NAMES: Final = ("io.containerd.image.name", NAME)
 """Annotations that may hold a name, the better one first."""
+_TAG = re.compile(r"latest|v?[0-9][\w.-]*")
+"""A name in a layout that is only a tag, as skopeo and umoci write them."""
 
 
 def load(store: ImageStore, source: Path, name: str = "") -> list[Image]:
     """Add all images of an archive or folder. Raises InvalidImage and OSError.
 
-    `name` is for an image that brings none.
+    `name` is for an image that brings none. One that brings only a tag is named after the file.
     """
+    repository = source.resolve().name.partition(".")[0].lower()
     if source.is_dir():
-        return [*_load(store, source, name)]
+        return [*_load(store, source, name, repository)]
     with tempfile.TemporaryDirectory(prefix="podling-image-") as folder:
         try:
-            with tarfile.open(source) as archive:
-                archive.extractall(folder, filter="data")
-        except tarfile.TarError as error:
+            _extract(source, Path(folder))
+        except layers.DAMAGED as error:
             raise InvalidImage(f"{source} is no archive of images: {error}") from None
-        return [*_load(store, Path(folder), name)]
+        return [*_load(store, Path(folder), name, repository)]
 
 
 def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
@@ -46,11 +50,11 @@ def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
     blobs = dict[str, None]()
     for image in images:
         manifest = descriptors.manifest(store.blob(image.manifest.digest).read_bytes())
-        layers = [layer.digest for layer in manifest.layers]
-        blobs |= dict.fromkeys([image.manifest.digest, image.id, *layers])
+        digests = [layer.digest for layer in manifest.layers]
+        blobs |= dict.fromkeys([image.manifest.digest, image.id, *digests])
         short = [references.familiar(references.parse(name)) for name in image.tags]
         listed.append(
-            {"Config": _path(image.id), "RepoTags": short, "Layers": [_path(d) for d in layers]}
+            {"Config": _path(image.id), "RepoTags": short, "Layers": [_path(d) for d in digests]}
         )
         index += [
             {
@@ -69,49 +73,91 @@ def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
             archive.add(store.blob(digest), _path(digest))
 
 
-def _load(store: ImageStore, folder: Path, name: str) -> Iterator[Image]:
+def _extract(source: Path, folder: Path) -> None:
+    """Only regular files are made, so that no name can lead outside the folder."""
+    links: dict[overlay.Parts, str] = {}
+    with (
+        source.open("rb") as file,
+        tarfile.open(fileobj=layers.uncompressed(file), mode="r|*") as archive,
+    ):
+        for entry in archive:
+            parts = overlay.resolve(entry.name, lambda _: None)
+            if entry.issym() or entry.islnk():
+                links[parts] = entry.linkname if entry.issym() else f"/{entry.linkname}"
+            elif entry.isreg() and (content := archive.extractfile(entry)):
+                path = folder.joinpath(*parts)
+                path.parent.mkdir(parents=True, exist_ok=True)
+                with path.open("wb") as target:
+                    shutil.copyfileobj(content, target, 1024 * 1024)
+    # `docker save` writes a layer that occurs twice as a link.
+    for parts in links:
+        path, found = folder.joinpath(*parts), overlay.resolve("/".join(parts), links.get)
+        if folder.joinpath(*found).is_file() and not path.exists():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            os.link(folder.joinpath(*found), path)
+
+
+def _load(store: ImageStore, folder: Path, name: str, repository: str) -> Iterator[Image]:
     with store.fetching():
         if (folder / "index.json").exists():
-            yield from _load_layout(store, folder, name)
+            yield from _load_layout(store, folder, name, repository)
         elif (folder / "manifest.json").exists():
-            yield from _load_docker(store, folder, name)
+            try:
+                yield from _load_docker(store, folder, name)
+            except (json.JSONDecodeError, KeyError, TypeError) as error:
+                text = f"manifest.json is not that of `docker save`: {error!r}"
+                raise InvalidImage(text) from None
         else:
             raise InvalidImage("neither an OCI image layout nor an archive of `docker save`")
 
 
-def _load_layout(store: ImageStore, folder: Path, given: str) -> Iterator[Image]:
-    for entry in descriptors.read_json((folder / "index.json").read_bytes()).get("manifests") or []:
+def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -> Iterator[Image]:
+    """Entries that share a name are the platforms of one image."""
+    named: dict[str, list[dict[str, Any]]] = {}
+    for entry in descriptors.entries(descriptors.read_json((folder / "index.json").read_bytes())):
         annotations = entry.get("annotations") or {}
-        found = descriptors.descriptor(entry)
-        if found.media_type in descriptors.INDEXES:
-            index = descriptors.read_json((folder / _path(found.digest)).read_bytes())
-            found = descriptors.for_this_machine(index)
-        content = (folder / _path(found.digest)).read_bytes()
+        name = next((str(annotations[key]) for key in FULL_NAMES if key in annotations), "")
+        name = f"{repository}:{name}" if _TAG.fullmatch(name) else name
+        named.setdefault(given or name, []).append(entry)
+    if len(named) > 1:
+        named.pop("", None)  # Nothing could refer to them.
+    for name, entries in named.items():
+        if len(entries) == 1:
+            found = descriptors.descriptor(entries[0])
+        else:
+            found = descriptors.for_this_machine({"manifests": entries[::-1]})
+        content = _read_manifest(folder, found)
         manifest = descriptors.manifest(content)
         for blob in (manifest.config, *manifest.layers):
             _copy_blob(store, folder / _path(blob.digest), blob.digest)
-        names = [annotations[key] for key in FULL_NAMES if key in annotations]
-        yield store.name(
-            _name(given or next(iter(names), "")), _add_manifest(store, content), pinned=True
-        )
+        yield store.name(_name(name), _add_manifest(store, content), pinned=True)
+
+
+def _read_manifest(folder: Path, found: Descriptor) -> bytes:
+    """The manifest for this machine that an entry leads to."""
+    for _ in range(descriptors.NESTING_LIMIT):
+        if found.media_type in descriptors.INDEXES:
+            index = descriptors.read_json((folder / _path(found.digest)).read_bytes())
+            found = descriptors.for_this_machine(index)
+    return (folder / _path(found.digest)).read_bytes()
 
 
 def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]:
     """Its layers are named by files; a manifest with their digests has to be made."""
     for entry in json.loads((folder / "manifest.json").read_bytes()):
         config = _inside(folder, entry["Config"]).read_bytes()
-        layers = []
+        copied = []
         for path in entry["Layers"]:
             source = _inside(folder, path)
             with source.open("rb") as file:
                 digest = f"sha256:{hashlib.file_digest(file, 'sha256').hexdigest()}"
             _copy_blob(store, source, digest)
-            layers.append(_fields(descriptors.LAYER, digest, source.stat().st_size))
+            copied.append(_fields(descriptors.LAYER, digest, source.stat().st_size))
         manifest = {
             "schemaVersion": 2,
             "mediaType": descriptors.MANIFEST,
             "config": _fields(descriptors.CONFIG, store.add_blob(config), len(config)),
-            "layers": layers,
+            "layers": copied,
         }
         added = _add_manifest(store, json.dumps(manifest).encode())
         for name in [given] if given else entry.get("RepoTags") or [""]:
@@ -119,8 +165,8 @@ def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]
 
 
 def _add_manifest(store: ImageStore, content: bytes) -> Descriptor:
-    kind = descriptors.media_type(descriptors.read_json(content))
-    return Descriptor(kind, store.add_blob(content), len(content))
+    store.add_blob(content)
+    return descriptors.describe(content)
 
 
 def _copy_blob(store: ImageStore, source: Path, digest: str) -> None:
@@ -131,7 +177,7 @@ def _copy_blob(store: ImageStore, source: Path, digest: str) -> None:
 
 def _name(text: str) -> Reference:
     if not text:
-        raise InvalidImage("the image has no name: give it one")
+        raise InvalidImage("the image has no name: give it one with --name")
     return references.parse(text)
 
 

@@ -21,8 +21,21 @@ DOCKER_MANIFEST: Final = "application/vnd.docker.distribution.manifest.v2+json"
 INDEXES: Final = frozenset({INDEX, DOCKER_INDEX})
 MANIFESTS: Final = frozenset({MANIFEST, DOCKER_MANIFEST})
 
-ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
+ARCHITECTURES: Final = {
+    "x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "armv6l": "arm", "i686": "386",
+}  # fmt: skip
 """uname's names to Go's, where they differ."""
+VARIANTS: Final = {
+    "x86_64": ("", "v1", "v2", "v3", "v4"),
+    "aarch64": ("", "v8", "v8.0", "v8.1", "v8.2", "v9"),
+    "armv7l": ("v7", "", "v6", "v5"),
+    "armv6l": ("v6", "v5", ""),
+}
+"""The variants to take on each machine, the best first: the one that is surest to run."""
+NESTING_LIMIT: Final = 8
+"""Indexes on the way to one manifest."""
+_REFERRERS: Final = frozenset({"io.containerd.manifest.subject", "vnd.docker.reference.type"})
+"""Annotations of entries that are about an image instead of being one."""
 
 
 class InvalidImage(ValueError):
@@ -97,6 +110,11 @@ def descriptor(fields: Any) -> Descriptor:
         raise InvalidImage(f"not a descriptor: {error!r}") from None
 
 
+def describe(content: bytes) -> Descriptor:
+    """The descriptor of a manifest or an index. Raises InvalidImage."""
+    return Descriptor(media_type(read_json(content)), digest_of(content), len(content))
+
+
 def manifest(content: bytes) -> Manifest:
     """Raises InvalidImage."""
     document = read_json(content)
@@ -107,17 +125,41 @@ def manifest(content: bytes) -> Manifest:
 
 
 def for_this_machine(index: Mapping[str, Any], machine: str = "") -> Descriptor:
-    """The manifest for Linux on this processor. Raises InvalidImage if there is none."""
+    """The best entry for Linux on this processor. Raises InvalidImage if there is none.
+
+    An entry without a platform, which is often another index, is taken only if no other fits.
+    """
     machine = machine or platform.machine()
-    architecture = ARCHITECTURES.get(machine, machine)
-    offered = []
-    for entry in index.get("manifests") or []:
+    architecture, variants = ARCHITECTURES.get(machine, machine), VARIANTS.get(machine)
+    fitting, offered = [], []
+    for entry in entries(index):
         target = entry.get("platform") or {}
-        if not target or (target.get("os"), target.get("architecture")) == ("linux", architecture):
-            return descriptor(entry)
-        offered.append(f"{target.get('os')}/{target.get('architecture')}")
-    raise InvalidImage(
-        f"no match for platform linux/{architecture} in manifest: it has {', '.join(offered)}"
+        system, processor, variant = (
+            str(target.get(key) or "") for key in ("os", "architecture", "variant")
+        )
+        if not target:
+            fitting.append((len(variants or ()) + 1, entry))
+        elif (system, processor) == ("linux", architecture) and variant in (variants or [variant]):
+            fitting.append((variants.index(variant) if variants else 0, entry))
+        offered.append("/".join(filter(None, (system, processor, variant))))
+    if not fitting:
+        raise InvalidImage(
+            f"no match for platform linux/{architecture} in manifest: it has {', '.join(offered)}"
+        )
+    return descriptor(min(fitting, key=lambda each: each[0])[1])
+
+
+def entries(index: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The entries of an index without signatures and attestations. Raises InvalidImage."""
+    listed = index.get("manifests") or []
+    if not isinstance(listed, list) or not all(map(_is_entry, listed)):
+        raise InvalidImage("the manifests of an index must be a list of descriptors")
+    return [entry for entry in listed if _REFERRERS.isdisjoint(entry.get("annotations") or ())]
+
+
+def _is_entry(entry: Any) -> bool:
+    return isinstance(entry, dict) and all(
+        isinstance(entry.get(key) or {}, dict) for key in ("platform", "annotations")
     )
 
 

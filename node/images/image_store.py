@@ -5,6 +5,7 @@ The folder is an OCI image layout, so other tools read it too, with unpacked lay
     oci-layout  index.json  blobs/sha256/…     as the OCI image specification says
     layers/<chain id>/                         a layer over those below it, ready for overlayfs
     holders/                                   what keeps an image that has no name any more
+    ingest/  found/                            see `unfinished_pulls`
 
 Names stand in `index.json`. Several processes may write at once: blobs and layers are written
 beside and renamed, the index is changed under a lock.
@@ -17,7 +18,7 @@ import json
 import os
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
@@ -31,6 +32,11 @@ NAME: Final = "org.opencontainers.image.ref.name"
 """The annotation in which a layout keeps names; ours are complete ones."""
 
 PINNED: Final = "io.cri-containerd.pinned"
+
+INDEXES: Final = "io.podling.image.indexes"
+"""The digests of the indexes that led from a name to its manifest, the outermost first."""
+
+INGEST: Final = "ingest"
 
 FOLDER_NAME: Final = 16
 """Characters of a chain id that name a layer's folder: an overlay mount takes 4 KiB of names."""
@@ -52,6 +58,8 @@ class Image:
     """The unpacked layers, the highest first."""
     pinned: bool = False
     """It was loaded from a file and cannot be pulled again, so no kubelet collects it."""
+    index_digests: Mapping[str, str] = field(default_factory=dict, hash=False)
+    """For each name that the registry resolved to an index, the digest of that index."""
 
     @property
     def tags(self) -> tuple[str, ...]:
@@ -59,9 +67,25 @@ class Image:
 
     @property
     def digests(self) -> tuple[str, ...]:
-        """The repositories it is known in, by digest."""
-        found = map(references.parse, self.names)
-        return tuple(sorted({str(each.at(each.digest or self.manifest.digest)) for each in found}))
+        """The repositories it is known in, by the digests of its indexes and of its manifest."""
+        found = [*map(references.parse, self.names)]
+        own = {str(each.at(each.digest or self.manifest.digest)) for each in found}
+        resolved = {self._resolved(each) for each in found}
+        return (*sorted(resolved), *sorted(own - resolved))
+
+    def repo_digest(self, name: str) -> str:
+        """`repository@digest` that pulls again what `name` meant; the id of a loaded image."""
+        if self.pinned or not self.names:
+            return self.id
+        with contextlib.suppress(references.InvalidReference):
+            reference = references.parse(name)
+            if reference.digest or str(reference) in self.names:
+                return self._resolved(reference)
+        return self.digests[0]
+
+    def _resolved(self, name: Reference) -> str:
+        digest = name.digest or self.index_digests.get(str(name), self.manifest.digest)
+        return str(name.at(digest))
 
 
 class ImageStore:
@@ -79,18 +103,21 @@ class ImageStore:
             return [*images]
         names: dict[str, list[str]] = {}
         entries: dict[str, Descriptor] = {}
-        pinned = set()
+        pinned, indexes = set(), {}
         for entry in _entries(index):
             found = descriptors.descriptor(entry)
             entries[found.digest] = found
             names.setdefault(found.digest, []).append(entry["annotations"][NAME])
             if PINNED in entry["annotations"]:
                 pinned.add(found.digest)
+            if outermost := _indexes(entry)[:1]:
+                indexes[entry["annotations"][NAME]] = outermost[0]
         images = []
         for digest, manifest in entries.items():
             with contextlib.suppress(FileNotFoundError):  # It is being removed right now.
                 image = self._image(manifest, tuple(names[digest]))
-                images.append(replace(image, pinned=digest in pinned))
+                own = {name: indexes[name] for name in image.names if name in indexes}
+                images.append(replace(image, pinned=digest in pinned, index_digests=own))
         if len(images) == len(entries):
             self._listed = index, [*images]
         return images
@@ -109,9 +136,17 @@ class ImageStore:
                     return image
         return None
 
-    def name(self, reference: Reference, manifest: Descriptor, *, pinned: bool = False) -> Image:
+    def name(
+        self,
+        reference: Reference,
+        manifest: Descriptor,
+        *,
+        pinned: bool = False,
+        indexes: Sequence[str] = (),
+    ) -> Image:
         """Let a name mean an image whose blobs are here; unpacks it first.
 
+        `indexes` are the digests of the blobs that led to the manifest, the outermost first.
         Raises InvalidImage and OSError; then nothing changes.
         """
         # A digest may be that of an index, and says nothing of what the tag beside it means.
@@ -120,8 +155,10 @@ class ImageStore:
         with self._changing() as entries:
             kept = [entry for entry in entries if entry["annotations"][NAME] != name]
             annotations = {NAME: name} | ({PINNED: "pinned"} if pinned else {})
+            annotations |= {INDEXES: ",".join(indexes)} if indexes else {}
             entries[:] = [*kept, {**_fields(manifest), "annotations": annotations}]
-        return self._image(manifest, (name,))
+        image = self._image(manifest, (name,))
+        return replace(image, index_digests={name: indexes[0]} if indexes else {})
 
     def remove(self, image: Image) -> None:
         """Forget an image with all its names, and remove what no other one needs."""
@@ -276,6 +313,7 @@ class ImageStore:
             image = self._image(descriptors.descriptor(entry), ())
             manifest = descriptors.manifest(self.blob(image.manifest.digest).read_bytes())
             blobs |= {image.manifest.digest, image.id, *(layer.digest for layer in manifest.layers)}
+            blobs.update(_indexes(entry))
             folders |= {*image.layers}
         with (self.folder / ".fetching").open("w") as lock:
             try:
@@ -285,6 +323,8 @@ class ImageStore:
             for path in (self.folder / "blobs" / "sha256").glob("[!.]*"):
                 if f"sha256:{path.name}" not in blobs:
                     path.unlink()
+            for path in (self.folder / INGEST).glob("*"):
+                path.unlink()
             for path in (self.folder / "layers").glob("[!.]*"):
                 if path not in folders:
                     remove_tree(path)
@@ -301,6 +341,10 @@ class ImageStore:
 def _entries(index: bytes) -> list[dict[str, Any]]:
     entries: list[dict[str, Any]] = json.loads(index)["manifests"] if index else []
     return [entry for entry in entries if NAME in (entry.get("annotations") or {})]
+
+
+def _indexes(entry: Mapping[str, Any]) -> list[str]:
+    return [*filter(None, entry.get("annotations", {}).get(INDEXES, "").split(","))]
 
 
 def _fields(descriptor: Descriptor) -> dict[str, Any]:

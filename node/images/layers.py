@@ -21,6 +21,14 @@ from typing import BinaryIO, Final, cast
 
 from podling.aiokit.file_trees import remove_tree
 from podling.node.images.descriptors import InvalidImage
+from podling.node.images.overlay import (
+    OPAQUE_ATTRIBUTES,
+    Overlay,
+    Parts,
+    is_directory,
+    is_whiteout,
+    resolve,
+)
 
 if sys.version_info >= (3, 14):
     from compression import zstd
@@ -29,8 +37,6 @@ else:
 
 WHITEOUT: Final = ".wh."
 OPAQUE: Final = ".wh..wh..opq"
-LINK_LIMIT: Final = 40
-"""Links followed on the way to one file, as the kernel does."""
 SIZE_LIMIT: Final = 4 << 30
 RATIO_LIMIT: Final = 100
 """A layer may unpack to SIZE_LIMIT bytes, or to this many times its archive if that is more."""
@@ -42,8 +48,8 @@ FREE_BYTES, FREE_INODES = 256 << 20, 4000
 """What images leave of their disk: more than the default thresholds of eviction."""
 
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
-_DAMAGED = tarfile.TarError, EOFError, RecursionError, gzip.BadGzipFile, zlib.error, zstd.ZstdError
-_OPAQUE_ATTRIBUTES = "trusted.overlay.opaque", "user.overlay.opaque"
+DAMAGED = tarfile.TarError, EOFError, RecursionError, gzip.BadGzipFile, zlib.error, zstd.ZstdError
+_ATTRIBUTE = "SCHILY.xattr."
 
 
 def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str) -> None:
@@ -53,7 +59,7 @@ def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str)
     content is too large or has another digest than `diff_id`, and OSError.
     """
     size, limit = 0, max(SIZE_LIMIT, RATIO_LIMIT * archive.seek(0, os.SEEK_END))
-    stream = _Hashing(_uncompressed(archive))
+    stream = _Hashing(uncompressed(archive))
     layer = _Layer(folder, below)
     try:
         with tarfile.open(fileobj=cast(BinaryIO, stream), mode="r|") as entries:
@@ -68,7 +74,7 @@ def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str)
         layer.finish()
         while stream.read(1024 * 1024):
             pass  # what follows the last entry counts for the digest
-    except _DAMAGED as error:
+    except DAMAGED as error:
         raise InvalidImage(f"the layer {diff_id} is damaged: {error}") from None
     if stream.digest() != diff_id:
         raise InvalidImage(f"the layer {diff_id} has the digest {stream.digest()}")
@@ -111,12 +117,13 @@ def _stacked(directories: Sequence[Path]) -> dict[str, list[Path]]:
             break
         for path in directory.iterdir():
             found.setdefault(path.name, []).append(path)
-        if any(name in _OPAQUE_ATTRIBUTES for name in os.listxattr(directory)):
+        if any(name in OPAQUE_ATTRIBUTES for name in os.listxattr(directory)):
             break
     return found
 
 
-def _uncompressed(archive: BinaryIO) -> BinaryIO:
+def uncompressed(archive: BinaryIO) -> BinaryIO:
+    """The content of a file that may be compressed by gzip or zstd; reading raises `DAMAGED`."""
     archive.seek(0)
     start = archive.read(4)
     archive.seek(0)
@@ -126,11 +133,15 @@ def _uncompressed(archive: BinaryIO) -> BinaryIO:
 
 
 class _Hashing:
-    """A stream that knows the digest of what was read from it."""
+    """A stream that knows the digest of what was read from it.
+
+    It ends with zeros that are not hashed: `tarfile` insists on padding that Go's tools leave out.
+    """
 
     def __init__(self, source: BinaryIO) -> None:
         self._source = source
         self._digest = hashlib.sha256()
+        self._padding = tarfile.BLOCKSIZE
         self.allowed = HEADER_LIMIT
         """Bytes that may still be read."""
 
@@ -140,6 +151,9 @@ class _Hashing:
         if self.allowed < 0:
             raise tarfile.ReadError("a header or its padding is too long")
         self._digest.update(data)
+        if not data:
+            data = bytes(min(size, self._padding))
+            self._padding -= len(data)
         return data
 
     def digest(self) -> str:
@@ -151,37 +165,51 @@ class _Layer:
 
     def __init__(self, folder: Path, below: Sequence[Path]) -> None:
         self._folder = str(folder)
-        self._below = [str(path) for path in below]
-        self._folders: dict[str, tarfile.TarInfo] = {}
+        self._below = Overlay(below)
+        self._folders: dict[str, tuple[int, float]] = {}
         """Modes and times, set last: a folder may be read-only."""
+        self._opaque: set[str] = set()
         self._root = os.geteuid() == 0
 
     def add(self, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
         parent, name = self._place(entry.name)
-        if not name:
-            self._folders[self._folder] = entry
-            return
-        if name == OPAQUE:
-            _set_opaque(parent)
-            return
-        gone = name.startswith(WHITEOUT)
         path = os.path.join(parent, name.removeprefix(WHITEOUT))
-        if not (entry.isdir() and os.path.isdir(path) and not os.path.islink(path)):
-            self._remove(path)
-        if gone:
+        if not name:
+            self._folders[self._folder] = entry.mode, entry.mtime
+        elif name == OPAQUE:
+            self._hide_below(parent)
+        elif not name.startswith(WHITEOUT):
+            self._make(path, entry, archive)
+        # A whiteout hides only what lower layers have.
+        elif is_directory(path):
+            self._hide_below(path)
+        elif not os.path.lexists(path):
             os.mknod(path, stat.S_IFCHR, os.makedev(0, 0))
-            return
-        self._make(path, entry, archive)
 
     def finish(self) -> None:
         for path in sorted(self._folders, key=len, reverse=True):
-            entry = self._folders[path]
-            os.chmod(path, entry.mode & 0o7777)
-            os.utime(path, (entry.mtime, entry.mtime))
+            mode, time = self._folders[path]
+            os.chmod(path, mode & 0o7777)
+            os.utime(path, (time, time))
+
+    def _hide_below(self, directory: str) -> None:
+        _set_opaque(directory)
+        self._opaque.add(directory)
+
+    def _make_directory(self, path: str) -> bool:
+        """Whether it is new. One that replaces another entry hides what lower layers have in it."""
+        if is_directory(path):
+            return False
+        replaces = os.path.lexists(path)
+        self._remove(path)
+        os.mkdir(path, 0o755)
+        if replaces:
+            self._hide_below(path)
+        return True
 
     def _remove(self, path: str) -> None:
         """Whatever an earlier entry of the same archive put there."""
-        if os.path.isdir(path) and not os.path.islink(path):
+        if is_directory(path):
             remove_tree(Path(path))
             # `finish` would follow a link that takes its place.
             for gone in [each for each in self._folders if f"{each}/".startswith(f"{path}/")]:
@@ -190,9 +218,11 @@ class _Layer:
             os.unlink(path)
 
     def _make(self, path: str, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
+        if not entry.isdir():
+            self._remove(path)
         if entry.isdir():
-            os.makedirs(path, exist_ok=True)
-            self._folders[path] = entry
+            self._make_directory(path)
+            self._folders[path] = entry.mode, entry.mtime
         elif entry.issym():
             os.symlink(entry.linkname, path)
         elif entry.islnk():
@@ -221,14 +251,21 @@ class _Layer:
     def _own(self, path: str, entry: tarfile.TarInfo) -> None:
         if self._root:
             os.lchown(path, entry.uid, entry.gid)
-        if entry.issym() or entry.isdir():
-            return
-        os.chmod(path, entry.mode & 0o7777)  # after the owner, whose change clears setuid
-        for name, value in entry.pax_headers.items():
-            if name.startswith("SCHILY.xattr.security.capability") and self._root:
-                attribute = name.removeprefix("SCHILY.xattr.")
-                os.setxattr(path, attribute, value.encode(errors="surrogateescape"))
-        os.utime(path, (entry.mtime, entry.mtime))
+        if entry.isreg() or entry.isdir():
+            self._set_attributes(path, entry)  # after the owner, whose change clears capabilities
+        if not entry.issym() and not entry.isdir():
+            os.chmod(path, entry.mode & 0o7777)  # after the owner, whose change clears setuid
+        os.utime(path, (entry.mtime, entry.mtime), follow_symlinks=False)
+
+    def _set_attributes(self, path: str, entry: tarfile.TarInfo) -> None:
+        """Never those of overlayfs, with which a layer could redirect to other files."""
+        for header, text in entry.pax_headers.items():
+            name, value = header.removeprefix(_ATTRIBUTE), text.encode(errors="surrogateescape")
+            if header == f"{_ATTRIBUTE}security.capability" and self._root:
+                os.setxattr(path, name, value)
+            elif header.startswith(f"{_ATTRIBUTE}user.") and not name.startswith("user.overlay."):
+                with contextlib.suppress(OSError):  # Not every file system has room for them.
+                    os.setxattr(path, name, value)
 
     def _link(self, path: str, name: str) -> None:
         parent, last = self._place(name)
@@ -243,62 +280,50 @@ class _Layer:
         Links on the way are followed as a container would, here and in the layers below, and never
         lead outside.
         """
-        waiting = [part for part in name.split("/") if part not in ("", ".")][::-1]
-        if not waiting:
+        *parents, last = [part for part in name.split("/") if part not in ("", ".")] or [""]
+        if not last:
             return self._folder, ""
-        last, way, links = waiting.pop(0), list[str](), 0
         if last.removeprefix(WHITEOUT) in ("", ".", ".."):
             raise InvalidImage(f"an entry called {name}")
-        while waiting:
-            part = waiting.pop()
-            if part in ("", "."):
-                continue
-            if part == "..":
-                del way[-1:]
-                continue
-            target = self._link_at("/".join([*way, part]))
-            if target is None:
-                way.append(part)
-                continue
-            if (links := links + 1) > LINK_LIMIT:
-                raise InvalidImage(f"{name}: {os.strerror(errno.ELOOP)}")
-            if target.startswith("/"):
-                way = []
-            waiting += target.split("/")[::-1]
-        return self._make_way(way), last
+        return self._make_way(resolve("/".join(parents), self._link_at)), last
 
-    def _link_at(self, path: str) -> str | None:
-        """Where the link at `path` leads, which the highest layer that has something there says."""
-        for layer in (self._folder, *self._below):
-            full = os.path.join(layer, path)
-            if os.path.lexists(full):
-                return os.readlink(full) if os.path.islink(full) else None
-        return None
+    def _link_at(self, parts: Parts) -> str | None:
+        """Where the link at this path leads, in this layer or else in those below."""
+        own = os.path.join(self._folder, *parts)
+        path = own if os.path.lexists(own) else self._inherited(parts)
+        return os.readlink(path) if path and os.path.islink(path) else None
 
-    def _make_way(self, parts: Sequence[str]) -> str:
+    def _inherited(self, parts: Parts) -> str | None:
+        """What the lower layers have at this path, unless this one hides it."""
+        path = self._folder
+        for part in parts:
+            path = os.path.join(path, part)
+            if is_whiteout(path) or path in self._opaque:
+                return None
+        return self._below.visible(parts)
+
+    def _make_way(self, parts: Parts) -> str:
         """Folders that no entry of this layer made look like those below."""
         path = self._folder
-        for number, part in enumerate(parts):
+        for length, part in enumerate(parts, 1):
             path = os.path.join(path, part)
-            with contextlib.suppress(FileExistsError):
-                os.mkdir(path, 0o755)
-                self._copy_status("/".join(parts[: number + 1]), path)
+            if not self._make_directory(path):
+                continue
+            lower = self._inherited(parts[:length])
+            if lower is None or not is_directory(lower):
+                os.chmod(path, 0o755)  # whatever the umask is
+                continue
+            status = os.lstat(lower)
+            self._folders[path] = status.st_mode, status.st_mtime
+            if self._root:
+                os.chown(path, status.st_uid, status.st_gid)
         return path
-
-    def _copy_status(self, name: str, path: str) -> None:
-        for layer in self._below:
-            with contextlib.suppress(OSError):
-                found = os.lstat(os.path.join(layer, name))
-                os.chmod(path, stat.S_IMODE(found.st_mode))
-                if self._root:
-                    os.chown(path, found.st_uid, found.st_gid)
-                return
 
 
 def _set_opaque(path: str) -> None:
     """By the name that root's mounts read and the one that those of a user namespace read."""
     failures = []
-    for name in _OPAQUE_ATTRIBUTES:
+    for name in OPAQUE_ATTRIBUTES:
         try:
             os.setxattr(path, name, b"y")
         except OSError as error:

@@ -7,7 +7,6 @@ Its keys are registries, with a path if they are for a part of one:
 """
 
 import base64
-import binascii
 import fnmatch
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -22,6 +21,8 @@ class Credentials:
     password: str = ""
     registry_token: str = ""
     """A bearer token to be sent as it is."""
+    identity_token: str = ""
+    """An OAuth 2 refresh token, for which the registry's token server gives a bearer token."""
 
     @property
     def basic(self) -> str:
@@ -61,9 +62,11 @@ def _matches(key: str, image: Reference) -> bool:
 def _login(entry: Mapping[str, Any]) -> Credentials:
     username, password = str(entry.get("username", "")), str(entry.get("password", ""))
     try:
-        text = base64.b64decode(entry.get("auth") or "").decode()
+        # The padding is optional, as it is for the kubelet.
+        text = base64.b64decode((entry.get("auth") or "") + "==").decode()
         if text:
             username, _, password = text.partition(":")
-    except (binascii.Error, UnicodeDecodeError, TypeError):
+    except (ValueError, TypeError):
         pass
-    return Credentials(username, password, str(entry.get("registrytoken", "")))
+    tokens = (str(entry.get(name) or "") for name in ("registrytoken", "identitytoken"))
+    return Credentials(username, password, *tokens)

@@ -1,20 +1,28 @@
 """Pulling an image: what is missing comes from its registry, then its name is set."""
 
 import asyncio
+import contextlib
 import ssl
 from collections.abc import Collection
 from concurrent.futures import Executor
-from typing import Final
+from functools import partial
+from typing import BinaryIO, Final
 
 import aiohttp
 
 from podling.aiokit.tls import verifying_context
-from podling.node.images import descriptors, layers
+from podling.node.images import descriptors, layers, unfinished_pulls
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
 from podling.node.images.references import Reference
-from podling.node.images.registry import Registry, RegistryError, RegistryUnreachable
+from podling.node.images.registry import (
+    MANIFEST_LIMIT,
+    ImageNotFound,
+    Registry,
+    RegistryError,
+    RegistryUnreachable,
+)
 from podling.node.images.registry_settings import RegistrySettings
 
 PARALLEL: Final = 3
@@ -42,7 +50,8 @@ class Puller:
     async def pull(self, reference: Reference, credentials: Credentials = Credentials()) -> Image:  # noqa: B008 - frozen
         """Raises RegistryError, InvalidImage and OSError; the name then means what it did.
 
-        The error is that of the last mirror or registry that answered, if any did.
+        The error is that of the last mirror or registry that answered, if any did. It is an
+        ImageNotFound or a RegistryUnreachable only if `is_incomplete` is false for the name.
         """
         loop = asyncio.get_running_loop()
         if self._tls is None:  # aiohttp's own has no authorities in a process of the fork server.
@@ -50,37 +59,66 @@ class Puller:
             self._tls = context
         with self._store.fetching():
             async with aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(ssl=self._tls), timeout=self._timeout, trust_env=True
+                connector=aiohttp.TCPConnector(ssl=self._tls),
+                timeout=self._timeout,
+                # Some registries set cookies that make their next response fail.
+                cookie_jar=aiohttp.DummyCookieJar(),
             ) as session:
-                manifest = await self._fetch(session, reference, credentials)
-            return await loop.run_in_executor(self._executor, self._store.name, reference, manifest)
+                *indexes, manifest = await self._fetch(session, reference, credentials)
+            digests = [index.digest for index in indexes]
+            name = partial(self._store.name, reference, manifest, indexes=digests)
+            image = await loop.run_in_executor(self._executor, name)
+        unfinished_pulls.found_mark(self._store, reference).unlink(missing_ok=True)
+        return image
+
+    def is_incomplete(self, reference: Reference) -> bool:
+        """Whether a registry was seen to have this image, and no pull has succeeded since."""
+        return unfinished_pulls.found_mark(self._store, reference).exists()
 
     async def _fetch(
         self, session: aiohttp.ClientSession, reference: Reference, credentials: Credentials
-    ) -> Descriptor:
+    ) -> list[Descriptor]:
         """Bring all blobs into the store, from the first endpoint that has them."""
-        errors: list[RegistryError] = []
+        errors: list[tuple[tuple[bool, bool], RegistryError]] = []
         for endpoint in self.settings.endpoints(reference):
             registry = Registry(session, endpoint, reference, credentials)
             try:
-                manifest = await self._manifest(registry, reference)
-                content = descriptors.manifest(self._store.blob(manifest.digest).read_bytes())
+                way = await self._manifests(registry, reference)
+                content = descriptors.manifest(self._store.blob(way[-1].digest).read_bytes())
                 await self._download_all(registry, {content.config, *content.layers})
             except RegistryError as error:
-                errors.append(error)
+                errors.append(((registry.found, not isinstance(error, RegistryUnreachable)), error))
             else:
-                return manifest
-        answers = [error for error in errors if not isinstance(error, RegistryUnreachable)]
-        raise (answers or errors)[-1]
+                return way
+        _, furthest = max(reversed(errors), key=lambda each: each[0])
+        absent = isinstance(furthest, ImageNotFound | RegistryUnreachable)
+        raise RegistryError(str(furthest)) if absent and self.is_incomplete(reference) else furthest
 
-    async def _manifest(self, registry: Registry, reference: Reference) -> Descriptor:
-        """That of this machine's platform, which is in the store then."""
-        found, content = await registry.manifest(reference.wanted)
-        if found.media_type in descriptors.INDEXES:
-            wanted = descriptors.for_this_machine(descriptors.read_json(content))
-            found, content = await registry.manifest(wanted.digest)
-        if found.media_type not in descriptors.MANIFESTS:
-            raise InvalidImage(f"{reference}: {found.media_type} is not supported")
+    async def _manifests(self, registry: Registry, reference: Reference) -> list[Descriptor]:
+        """The indexes that lead to this machine's manifest, and that one; all are in the store."""
+        try:
+            digest = await registry.resolve(reference.wanted)
+            way = [await self._manifest(registry, reference.wanted, digest)]
+        finally:
+            if registry.found and self._store.find(str(reference)) is None:
+                mark = unfinished_pulls.found_mark(self._store, reference)
+                mark.parent.mkdir(mode=0o700, exist_ok=True)
+                mark.touch()
+        while way[-1].media_type in descriptors.INDEXES and len(way) <= descriptors.NESTING_LIMIT:
+            index = descriptors.read_json(self._store.blob(way[-1].digest).read_bytes())
+            digest = descriptors.for_this_machine(index).digest
+            way.append(await self._manifest(registry, digest, digest))
+        if way[-1].media_type not in descriptors.MANIFESTS:
+            raise InvalidImage(f"{reference}: {way[-1].media_type} is not supported")
+        return way
+
+    async def _manifest(self, registry: Registry, wanted: str, digest: str) -> Descriptor:
+        """From the store, if the registry has said that `wanted` has a `digest` that is there."""
+        if digest and self._store.has_blob(digest):
+            blob = self._store.blob(digest)
+            if blob.stat().st_size <= MANIFEST_LIMIT:
+                return descriptors.describe(blob.read_bytes())
+        found, content = await registry.manifest(wanted)
         self._store.add_blob(content)
         return found
 
@@ -93,8 +131,18 @@ class Puller:
             raise group.exceptions[0] from None
 
     async def _download(self, registry: Registry, blob: Descriptor) -> None:
-        async with self._slots:
-            if not self._store.has_blob(blob.digest):
-                layers.check_room(self._store.folder, blob.size)
-                with self._store.new_blob(blob.digest) as file:
-                    await registry.download(blob, file)
+        async with unfinished_pulls.partial_blob(self._store, blob.digest) as file:
+            if file is None:
+                return
+            async with self._slots:
+                if file.tell():
+                    # What an earlier pull left may be damaged; then it starts over.
+                    with contextlib.suppress(InvalidImage):
+                        await self._complete(registry, blob, file)
+                        return
+                await self._complete(registry, blob, file)
+
+    async def _complete(self, registry: Registry, blob: Descriptor, file: BinaryIO) -> None:
+        layers.check_room(self._store.folder, blob.size - file.tell())
+        await registry.download(blob, file)
+        await unfinished_pulls.commit(self._store, blob.digest, file)

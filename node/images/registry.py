@@ -1,8 +1,9 @@
 """A client of the OCI distribution API: what `docker pull` says to a registry."""
 
+import json
 import re
-from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import BinaryIO, Final
 
 import aiohttp
@@ -12,19 +13,18 @@ from podling.node.images import descriptors
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.logins import Credentials
 from podling.node.images.references import Reference
-from podling.node.images.registry_settings import Endpoint, is_local
+from podling.node.images.registry_http import NO_CONNECTION, RETRIES, RegistryHttp, read_limited
+from podling.node.images.registry_settings import Endpoint
 
 MANIFEST_LIMIT: Final = 4 * 1024 * 1024
 """Bytes; what registries accept at most."""
 BLOCK: Final = 1024 * 1024
+STALLS: Final = 3
+"""Attempts in a row that may bring no new byte of a blob before its download fails."""
+MESSAGE_LIMIT: Final = 500
+"""Characters of a registry's own error message that are shown."""
 
-_CHALLENGE = re.compile(r'(\w+)="([^"]*)"')
-_ACCEPT = ", ".join(sorted(descriptors.MANIFESTS | descriptors.INDEXES))
-_NO_CONNECTION = (
-    aiohttp.ClientConnectorError,
-    aiohttp.ConnectionTimeoutError,
-    aiohttp.ClientHttpProxyError,
-)
+_ACCEPT = {"Accept": ", ".join(sorted(descriptors.MANIFESTS | descriptors.INDEXES))}
 
 
 class RegistryError(Exception):
@@ -40,7 +40,10 @@ class RegistryUnreachable(RegistryError):
 
 
 class Registry:
-    """One repository of a registry, for one user."""
+    """One repository of a registry, for one pull. Methods raise RegistryError.
+
+    Once the image has been `found`, no error is an ImageNotFound or a RegistryUnreachable.
+    """
 
     def __init__(
         self,
@@ -50,119 +53,135 @@ class Registry:
         credentials: Credentials,
     ) -> None:
         """A mirror is not given the `credentials`, which are for another host."""
-        self._session = session
+        credentials = Credentials() if endpoint.is_mirror else credentials
+        self._http = RegistryHttp(session, endpoint, reference.repository, credentials)
         self._reference = reference
-        self._credentials = Credentials() if endpoint.is_mirror else credentials
-        token = self._credentials.registry_token
-        self._authorization = f"Bearer {token}" if token else ""
-        self._url = URL(endpoint.url)
-        self._insecure = endpoint.insecure
         # As containerd tells a mirror of several registries which one is meant.
         self._query = {"ns": reference.registry} if endpoint.is_mirror else {}
-        self._answered = False
+        self._retry = True
+        self.found = False
+        """Whether the registry has confirmed that it has the image."""
+
+    async def resolve(self, wanted: str) -> str:
+        """The digest that a tag or digest stands for, by a HEAD, which Docker Hub does not meter.
+
+        Empty if the registry does not say. `manifest` then tells, and its errors have a message.
+        """
+        with self._explained():
+            path = self._path(f"manifests/{wanted}")
+            async with await self._http.request("HEAD", path, _ACCEPT) as response:
+                self._retry = response.status not in RETRIES
+                if response.status != 200:
+                    return ""
+        self.found = True
+        digest = wanted if ":" in wanted else response.headers.get("Docker-Content-Digest", "")
+        return digest if re.fullmatch("sha256:[0-9a-f]{64}", digest) else ""
 
     async def manifest(self, wanted: str) -> tuple[Descriptor, bytes]:
-        """A manifest or an index by tag or digest. Raises RegistryError."""
-        async with self._get(f"manifests/{wanted}", {"Accept": _ACCEPT}) as response:
-            content = b""
-            while block := await response.content.read(MANIFEST_LIMIT + 1 - len(content)):
-                content += block
+        """A manifest or an index by tag or digest."""
+        with self._explained():
+            path, retry, self._retry = self._path(f"manifests/{wanted}"), self._retry, True
+            async with await self._http.request("GET", path, _ACCEPT, retry=retry) as response:
+                await self._check(response)
+                self.found = True
+                content = await read_limited(response, MANIFEST_LIMIT)
         if len(content) > MANIFEST_LIMIT:
             raise RegistryError(f"the manifest of {self._reference} is over {MANIFEST_LIMIT} bytes")
         digest = descriptors.digest_of(content)
         if wanted.startswith("sha256:") and wanted != digest:
             raise RegistryError(f"{self._reference} has the digest {digest}, not {wanted}")
         try:
-            kind = descriptors.media_type(descriptors.read_json(content))
+            return descriptors.describe(content), content
         except InvalidImage as error:
             raise RegistryError(f"{self._reference}: {error}") from None
-        return Descriptor(kind, digest, len(content)), content
 
     async def download(self, blob: Descriptor, file: BinaryIO) -> None:
-        """Write a blob into `file`, whose digest the caller checks. Raises RegistryError."""
-        size = 0
-        async with self._get(f"blobs/{blob.digest}", {}) as response:
+        """Complete a blob in `file`, from its position on; the caller checks the digest."""
+        furthest, stalls = file.tell(), 0
+        with self._explained():
+            while file.tell() < blob.size:
+                try:
+                    await self._download_rest(blob, file)
+                    return
+                except (aiohttp.ClientError, TimeoutError):
+                    stalls = 0 if file.tell() > furthest else stalls + 1
+                    furthest = max(furthest, file.tell())
+                    if stalls == STALLS:
+                        raise
+
+    async def _download_rest(self, blob: Descriptor, file: BinaryIO) -> None:
+        start, path = file.tell(), self._path(f"blobs/{blob.digest}")
+        headers = {"Accept-Encoding": "identity"} | ({"Range": f"bytes={start}-"} if start else {})
+        async with await self._http.request("GET", path, headers) as response:
+            resumed = response.headers.get("Content-Range", "").startswith(f"bytes {start}-")
+            if response.status != 206 or not resumed:
+                file.truncate(file.seek(0 if response.status in (200, 206, 416) else start))
+                await self._check(response)
             async for block in response.content.iter_chunked(BLOCK):
-                size += len(block)
-                if size > blob.size:
-                    raise RegistryError(
-                        f"{self._reference}: {blob.digest} is over {blob.size} bytes"
-                    )
+                if file.tell() + len(block) > blob.size:
+                    file.truncate(0)
+                    text = f"{self._reference}: {blob.digest} is over {blob.size} bytes"
+                    raise RegistryError(text)
                 file.write(block)
 
-    @asynccontextmanager
-    async def _get(
-        self, path: str, headers: Mapping[str, str]
-    ) -> AsyncIterator[aiohttp.ClientResponse]:
+    def _path(self, path: str) -> URL:
+        return URL(path, encoded=True).with_query(self._query)
+
+    @property
+    def _failed(self) -> str:
+        action = "download" if self.found else "resolve reference"
+        return f'failed to {action} "{self._reference}"'
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
         try:
-            for attempt in range(2):
-                own = {"Authorization": self._authorization} if self._authorization else {}
-                async with await self._request(path, {**headers, **own}) as response:
-                    self._answered = True
-                    if response.status == 401 and attempt == 0:
-                        challenge = response.headers.get("WWW-Authenticate", "")
-                        self._authorization = await self._authorize(challenge)
-                        continue
-                    self._check(response)
-                    yield response
-                    return
-        except (aiohttp.ClientError, TimeoutError) as error:
-            reason = str(error) or type(error).__name__
+            yield
+        except (aiohttp.ClientError, TimeoutError, ValueError) as error:
             # A failed handshake is an answer, too.
-            silent = isinstance(error, _NO_CONNECTION) and not isinstance(
+            silent = isinstance(error, NO_CONNECTION) and not isinstance(
                 error, aiohttp.ClientSSLError
             )
-            raise (RegistryUnreachable if silent and not self._answered else RegistryError)(
-                f'failed to resolve reference "{self._reference}": failed to do request: {reason}'
-            ) from None
+            kind = RegistryUnreachable if silent and not self._http.answered else RegistryError
+            raise kind(f"{self._failed}: failed to do request: {_reason(error)}") from None
 
-    async def _request(self, path: str, headers: Mapping[str, str]) -> aiohttp.ClientResponse:
-        url = self._url.join(URL(path, encoded=True)).with_query(self._query)
-        try:
-            return await self._session.get(url, headers=headers, ssl=not self._insecure)
-        except _NO_CONNECTION:
-            if self._answered or not self._insecure or url.scheme == "http":
-                raise
-        self._url = self._url.with_scheme("http")
-        return await self._request(path, headers)
-
-    def _check(self, response: aiohttp.ClientResponse) -> None:
+    async def _check(self, response: aiohttp.ClientResponse) -> None:
         if response.status == 200:
             return
-        if response.status == 404:
-            raise ImageNotFound(
-                f'failed to resolve reference "{self._reference}": {self._reference}: not found'
-            )
-        if response.status in (401, 403):
+        message = _message(await read_limited(response, BLOCK))
+        said = f" (the registry says: {message})" if message else ""
+        if response.status == 404 and not self.found:
+            raise ImageNotFound(f"{self._failed}: {self._reference}: not found{said}")
+        if response.status in (401, 403) and not self.found:
             raise ImageNotFound(
                 "pull access denied, repository does not exist or may require authorization: "
-                f"{self._reference}"
+                f"{self._reference}{said}"
             )
+        # The query of a signed URL is a secret.
         raise RegistryError(
-            f'failed to resolve reference "{self._reference}": unexpected status from GET request '
-            f"to {response.url}: {response.status} {response.reason}"
+            f"{self._failed}: unexpected status from {response.method} request to "
+            f"{response.url.with_query(None)}: {response.status} {response.reason}{said}"
         )
 
-    async def _authorize(self, challenge: str) -> str:
-        """What to send after a 401 (RFC 6750, and Docker's token authentication)."""
-        scheme, _, rest = challenge.partition(" ")
-        if scheme.lower() == "basic":
-            return self._credentials.basic
-        fields = dict(_CHALLENGE.findall(rest))
-        if scheme.lower() != "bearer" or "realm" not in fields:
-            return ""
-        realm = URL(fields.pop("realm"))
-        fields.setdefault("scope", f"repository:{self._reference.repository}:pull")
-        headers = {}
-        # A password goes nowhere in the clear, unless the registry is known to be insecure.
-        safe = realm.scheme == "https" or is_local(realm.authority)
-        if self._credentials.basic and (safe or self._insecure):
-            headers["Authorization"] = self._credentials.basic
-        url = realm.update_query(fields)
-        async with self._session.get(url, headers=headers, ssl=not self._insecure) as response:
-            self._check(response)
-            try:
-                answer = descriptors.read_json(await response.read())
-            except InvalidImage as error:
-                raise RegistryError(f"the token for {self._reference} is {error}") from None
-        return f"Bearer {answer.get('token') or answer.get('access_token')}"
+
+def _reason(error: Exception) -> str:
+    """Without the URLs that aiohttp's texts have, since those may hold passwords or signatures."""
+    if isinstance(error, aiohttp.ClientHttpProxyError):
+        return f"the proxy answered {error.status} {error.message}"
+    if isinstance(error, aiohttp.ClientResponseError):
+        return error.message
+    if isinstance(error, aiohttp.InvalidURL):
+        return "the URL of the registry, of a redirect or of the proxy is invalid"
+    if isinstance(error, aiohttp.ConnectionTimeoutError):
+        return "the connection timed out"
+    return str(error) or type(error).__name__
+
+
+def _message(body: bytes) -> str:
+    """The text of an error response of a registry (`errors`) or of a token server (`details`)."""
+    try:
+        answer = json.loads(body)
+        errors = answer.get("errors") or [{"message": answer["details"]}]
+        text = "; ".join(str(each.get("message") or each["code"]) for each in errors)
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        return ""
+    return "".join(each if each.isprintable() else " " for each in text[:MESSAGE_LIMIT])

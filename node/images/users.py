@@ -1,10 +1,10 @@
 """Who a container runs as, as the files of its image say (passwd(5), group(5))."""
 
-import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from podling.node.images.descriptors import InvalidImage, User
+from podling.node.images.overlay import Overlay
 
 
 def find_user(layers: Sequence[Path], wanted: str) -> User:
@@ -50,13 +50,8 @@ def _groups_of(layers: Sequence[Path], login: str) -> tuple[int, ...]:
 
 
 def _lines(layers: Sequence[Path], name: str, fields: int) -> Iterator[list[str]]:
-    """The entries of a file of the image, which is where the highest layer has it."""
-    for layer in layers:
-        path = layer / name
-        if not os.path.lexists(path):
-            continue
-        if path.is_file() and not path.is_symlink() and not path.parent.is_symlink():
-            for line in path.read_text(errors="replace").splitlines():
-                if line.count(":") >= fields - 1 and line.split(":")[2].isdecimal():
-                    yield line.split(":")
-        return
+    """The entries of a file of the image, whose links are followed inside the image."""
+    path = Overlay(layers).file(name)
+    for line in path.read_text(errors="replace").splitlines() if path else ():
+        if line.count(":") >= fields - 1 and line.split(":")[2].isdecimal():
+            yield line.split(":")

@@ -2,8 +2,6 @@
 
 import asyncio
 import contextlib
-import json
-import os
 import shlex
 import shutil
 import subprocess
@@ -16,11 +14,11 @@ import click
 
 from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
-from podling.launcher import cluster_file
+from podling.launcher import cluster_file, docker_logins
 from podling.launcher.errors import LauncherError
 from podling.launcher.images import ImageTable
 from podling.launcher.layout import Layout
-from podling.node.images import archives, layers, logins, references
+from podling.node.images import archives, layers, references
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
@@ -49,12 +47,13 @@ def image() -> None:
 def pull(layout: Layout, name: str) -> None:
     """Fetch image NAME from its registry, with the login of `docker login` if there is one.
 
-    The cluster's mirrors and insecure registries apply.
+    Docker's credential helpers, and the cluster's mirrors and insecure registries, apply.
     """
     with _reported():
+        reference = references.parse(name)
         layout.create()
-        pulled = asyncio.run(_pull(layout, references.parse(name)))
-    click.echo(f"{references.familiar(references.parse(name))}\t{pulled.manifest.digest}")
+        pulled = asyncio.run(_pull(layout, reference))
+    click.echo(f"{references.familiar(reference)}\t{pulled.manifest.digest}")
     _say_where(layout)
 
 
@@ -177,11 +176,10 @@ async def _pull(layout: Layout, reference: Reference) -> Image:
 
 
 def _logins(reference: Reference) -> list[Credentials]:
-    folder = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker")
     try:
-        config = json.loads((folder / "config.json").read_bytes())
-        return logins.credentials(config["auths"], reference)
-    except (OSError, ValueError, KeyError, TypeError):
+        return docker_logins.find(reference)
+    except docker_logins.LoginError as error:
+        click.echo(f"warning: pulling without a login: {error}", err=True)
         return []
 
 

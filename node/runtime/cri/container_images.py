@@ -9,7 +9,8 @@
 | any other, and the level is not `process` | makes the kubelet pull it |
 
 What is not pulled, also because its registry is out of reach, runs on the node's files: as a
-stand-in if it is one of `official_images`, else by the container's own command.
+stand-in if it is one of `official_images`, else by the container's own command. An image whose
+manifest was found never does, however its pull fails then or later.
 """
 
 import asyncio
@@ -68,7 +69,9 @@ class ContainerImages:
 
     def is_program(self, name: str, level: str) -> bool:
         """Whether containers of this image run on the node's files, unless it is in the store."""
-        return not self._is_pulled(name, level) or bool(_unexpired(self._substitutes, name))
+        if not self._is_pulled(name, level):
+            return True
+        return bool(_unexpired(self._substitutes, name)) and not self._is_incomplete(name, level)
 
     def substitution(self, name: str) -> str:
         """Why an image could not be pulled, so that it runs on the node's files; mostly empty."""
@@ -94,7 +97,7 @@ class ContainerImages:
         try:
             reference = references.parse(name)
             reason = _unexpired(self._out_of_reach, reference.registry)
-            if not reason:
+            if not reason or self._puller.is_incomplete(reference):
                 self._substitutes.pop(name, None)
                 return await self._puller.pull(reference, credentials)
         except RegistryUnreachable as error:
@@ -103,7 +106,9 @@ class ContainerImages:
             self._out_of_reach[reference.registry] = loop.time() + OUT_OF_REACH, reason
         except ImageNotFound as error:
             if os.getuid() == 0:
-                raise CriError("not_found", str(error)) from None
+                remedy = f"podling image map {name} -- COMMAND"
+                text = f"{error}; to run a program of this machine under that name: {remedy}"
+                raise CriError("not_found", text) from None
             reason = str(error)  # An ordinary user may run any command under a made-up name.
         except (InvalidImage, InvalidReference, RegistryError, OSError) as error:
             raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
@@ -135,6 +140,8 @@ class ContainerImages:
                 raise CriError("invalid_argument", "no command specified")
             record.image = _container_image(image, config)
             return
+        if self._is_incomplete(name, sandbox.level):
+            raise CriError("not_found", f'ErrImagePull: image "{name}" was not pulled completely')
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
         try:
@@ -172,6 +179,13 @@ class ContainerImages:
         at_once = official.name == "pause" or name in ("busybox", "python")
         return os.getuid() == 0 and (not at_once or self._puller.settings.mirrors_all)
 
+    def _is_incomplete(self, name: str, level: str) -> bool:
+        try:
+            reference = references.parse(name)
+        except InvalidReference:
+            return False
+        return self._is_pulled(name, level) and self._puller.is_incomplete(reference)
+
     def _layers(self, mount: cri.Mount, level: str) -> list[str]:
         """Of an image volume; notes the image's id in `mount`."""
         image = self.find(mount.image.image, level)
@@ -201,6 +215,7 @@ def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImag
         image.config.stop_signal,
         user,
         image.config.volumes,
+        image.repo_digest(config.image.image),
     )
 
 

@@ -49,7 +49,9 @@ class ImageCalls:
     async def PullImage(self, request: cri.PullImageRequest) -> cri.PullImageResponse:
         name, auth = request.image.image, request.auth
         _check(name)
-        credentials = Credentials(auth.username, auth.password, auth.registry_token)
+        credentials = Credentials(
+            auth.username, auth.password, auth.registry_token, auth.identity_token
+        )
         pulled = await self._images.pull(name, request.image.runtime_handler, credentials)
         return cri.PullImageResponse(image_ref=pulled.id if pulled else images.image_id(name))
 

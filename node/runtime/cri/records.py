@@ -24,6 +24,8 @@ class ContainerImage:
     user: User
     volumes: tuple[str, ...] = ()
     """Paths that are writable also in a read-only root file system."""
+    repo_digest: str = ""
+    """`repository@digest`, by which the same image can be pulled again."""
 
 
 @dataclass(slots=True)

@@ -52,7 +52,7 @@ def container_status(record: ContainerRecord, process: ProcessRecord | None) -> 
         state=state_of(record, process),
         created_at=record.created_at,
         image=config.image,
-        image_ref=image_id,
+        image_ref=(record.image and record.image.repo_digest) or image_id,
         image_id=image_id,
         labels=config.labels,
         annotations=config.annotations,

@@ -4,12 +4,13 @@ import asyncio
 import base64
 import json
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
 from aiohttp import web
 
+from podling.node.images.descriptors import digest_of
 from tests.node.images.made_images import MadeImage
 
 
@@ -28,6 +29,12 @@ class TestRegistry:
     address: str = ""
     cuts_off: bool = False
     """It closes the connection in place of sending a blob."""
+    intercept: Callable[[web.Request], Awaitable[web.StreamResponse | None]] | None = None
+    """Sees every request first, and may answer it."""
+    seen: list[web.Request] = field(default_factory=list)
+
+    def count(self, method: str, part: str) -> int:
+        return sum(each.method == method and part in each.path for each in self.seen)
 
     def push(self, name: str, made: MadeImage) -> str:
         """Serve an image as `repository:tag`; returns its full reference."""
@@ -37,7 +44,13 @@ class TestRegistry:
         return f"{self.address}/{name}"
 
     def application(self) -> web.Application:
-        application = web.Application()
+        @web.middleware
+        async def intercepting(request, handler):
+            self.seen.append(request)
+            answer = await self.intercept(request) if self.intercept else None
+            return await handler(request) if answer is None else answer
+
+        application = web.Application(middlewares=[intercepting])
         application.router.add_get("/token", self._token)
         application.router.add_get("/v2/{name:.+}/manifests/{wanted}", self._manifest)
         application.router.add_get("/v2/{name:.+}/blobs/{digest}", self._blob)
@@ -69,7 +82,11 @@ class TestRegistry:
                 yield found[start : start + 32]
                 await asyncio.sleep(0)
 
-        return web.Response(body=in_pieces(), content_type=json.loads(found)["mediaType"])
+        return web.Response(
+            body=in_pieces(),
+            content_type=json.loads(found)["mediaType"],
+            headers={"Docker-Content-Digest": digest_of(found)},
+        )
 
     async def _blob(self, request: web.Request) -> web.Response:
         self._check(request)
@@ -78,6 +95,9 @@ class TestRegistry:
             raise web.HTTPNotFound
         if self.cuts_off and request.transport:
             request.transport.close()
+        if start := request.http_range.start:
+            headers = {"Content-Range": f"bytes {start}-{len(found) - 1}/{len(found)}"}
+            return web.Response(status=206, body=found[start:], headers=headers)
         return web.Response(body=found)
 
 

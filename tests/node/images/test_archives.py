@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from podling.node.images import archives, references
+from podling.node.images import archives, layers, references
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
-from tests.node.images.made_images import image, layer
+from tests.node.images.made_images import image, layer, link, write_layout
 from tests.node.images.registry import TestRegistry
 
 SHOP = image([layer({"shop": b"1"}), layer({"cart": b"2"})], Cmd=["/shop"])
@@ -86,3 +86,48 @@ def test_other_users_cannot_reach_setuid_files_and_devices_of_an_image(
     docker_archive(tmp_path / "shop.tgz", ["shop:1"])
     (loaded,) = archives.load(store, tmp_path / "shop.tgz")
     assert loaded.layers[0].parent.stat().st_mode & 0o077 == 0
+
+
+def pack(folder: Path) -> bytes:
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    return layer({f"./{path.relative_to(folder)}": path.read_bytes() for path in files})
+
+
+@pytest.mark.parametrize(
+    ("given", "name"), [("1.0", "cart:1.0"), ("latest", "cart:latest"), ("shop", "shop:latest")]
+)
+def test_a_layout_with_only_a_tag_is_named_after_its_file(store, tmp_path, given, name) -> None:
+    write_layout(tmp_path / "layout", {given: SHOP})
+    (tmp_path / "Cart.tar.zst").write_bytes(layers.zstd.compress(pack(tmp_path / "layout")))
+    (loaded,) = archives.load(store, tmp_path / "Cart.tar.zst")
+    assert loaded.names == (f"docker.io/library/{name}",)
+
+
+def test_referrers_in_a_layout_are_skipped(store: ImageStore, tmp_path: Path) -> None:
+    write_layout(tmp_path / "layout", {"shop:1": SHOP})
+    index = json.loads((tmp_path / "layout/index.json").read_text())
+    subject = {"io.containerd.manifest.subject": SHOP.digest}
+    index["manifests"].append({"mediaType": "x", "digest": "y", "size": 1, "annotations": subject})
+    (tmp_path / "layout/index.json").write_text(json.dumps(index))
+    for given in ("", "other:2"):
+        (loaded,) = archives.load(store, tmp_path / "layout", given)
+        assert loaded.manifest.digest == SHOP.digest
+
+
+def test_links_in_an_archive_are_followed_and_nothing_is_written_outside(store, tmp_path) -> None:
+    content = layer({"shop": b"1"})
+    config = next(iter(image([content, content]).blobs.values()))
+    listed = [{"Config": "c.json", "RepoTags": ["a:1"], "Layers": ["a/layer.tar", "b/layer.tar"]}]
+    files = {
+        "manifest.json": json.dumps(listed).encode(),
+        "c.json": config,
+        "b/layer.tar": link("b/layer.tar", "../a/layer.tar"),
+        "a/layer.tar": content,
+        "way": link("way", str(tmp_path)),
+        "way/out": b"",
+        f"../../..{tmp_path}/out": b"",
+    }
+    (tmp_path / "a.tar").write_bytes(layer(files))
+    (loaded,) = archives.load(store, tmp_path / "a.tar")
+    assert len(loaded.layers) == 2
+    assert not (tmp_path / "out").exists()

@@ -10,6 +10,7 @@ import pytest
 
 from podling.node.images import descriptors, layers
 from podling.node.images.descriptors import InvalidImage
+from podling.node.images.overlay import Overlay
 from tests.node.images.made_images import Entry, layer, link
 
 
@@ -166,3 +167,49 @@ def test_flattened_layers_look_like_their_overlay(tmp_path: Path) -> None:
     found = sorted(str(path.relative_to(root)) for path in root.rglob("*"))
     assert found == ["both", "both/a", "both/b", "e", "opaque"]
     assert (root / "both/a").read_bytes() == b"new"
+
+
+def directory(name: str, mode: int) -> tarfile.TarInfo:
+    entry = tarfile.TarInfo(name)
+    entry.type, entry.mode = tarfile.DIRTYPE, mode
+    return entry
+
+
+def test_an_implied_parent_gets_its_read_only_mode_after_its_files(tmp_path: Path) -> None:
+    _, upper = unpack(tmp_path, {"bin": directory("bin", 0o555)}, {"bin/app": b"1"})
+    assert (upper / "bin/app").read_bytes() == b"1"
+    status = (upper / "bin").stat()
+    assert (stat.S_IMODE(status.st_mode), status.st_mtime) == (0o555, 0)
+
+
+@pytest.mark.parametrize("separate", [True, False])
+def test_a_parent_inherits_nothing_from_what_a_whiteout_removed(tmp_path: Path, separate) -> None:
+    above = [{".wh.a": b""}, {"a/2": b""}] if separate else [{".wh.a": b"", "a/2": b""}]
+    stack = unpack(tmp_path, {"a": directory("a", 0o700), "a/1": b""}, *above)
+    assert stat.S_IMODE((stack[-1] / "a").stat().st_mode) == 0o755
+    view = Overlay(stack[::-1])
+    assert (view.file("a/1"), view.file("a/2")) == (None, stack[-1] / "a/2")
+
+
+@pytest.mark.parametrize("separate", [True, False])
+def test_a_link_below_an_opaque_directory_is_not_followed(tmp_path: Path, separate) -> None:
+    mark, file = {"d/.wh..wh..opq": b""}, {"d/link/file": b""}
+    above = [mark, file] if separate else [mark | file]
+    stack = unpack(tmp_path, {"d/link": link("d/link", "/elsewhere")}, *above)
+    assert (stack[-1] / "d/link/file").is_file()
+
+
+@pytest.mark.parametrize("length", [0, 512 + 5])
+def test_an_archive_may_be_empty_or_lack_its_padding(tmp_path: Path, length: int) -> None:
+    archive = layer({"a": b"hello"})[:length]
+    layers.unpack(io.BytesIO(gzip.compress(archive)), tmp_path, [], descriptors.digest_of(archive))
+    assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"hello"] * bool(length)
+
+
+def test_user_attributes_and_the_times_of_links_are_kept(tmp_path: Path) -> None:
+    file, symbolic = tarfile.TarInfo("file"), link("link", "file")
+    file.pax_headers = {"SCHILY.xattr.user.color": "red", "SCHILY.xattr.user.overlay.redirect": "/"}
+    symbolic.mtime = 1234
+    (folder,) = unpack(tmp_path, {"file": file, "link": symbolic})
+    assert [name for name in os.listxattr(folder / "file") if "user." in name] == ["user.color"]
+    assert (folder / "link").lstat().st_mtime == 1234

@@ -57,3 +57,10 @@ def test_a_number_is_never_taken_for_a_name(layers: list[Path]) -> None:
 def test_a_link_does_not_lead_to_the_files_of_the_node(layers: list[Path], tmp_path: Path) -> None:
     (tmp_path / "etc").symlink_to(layers[0] / "etc")
     assert find_user([tmp_path], "101") == User(101)
+
+
+def test_a_link_is_followed_inside_the_image(layers: list[Path]) -> None:
+    (layers[1] / "store").mkdir()
+    (layers[0] / "etc/passwd").rename(layers[1] / "store/passwd")
+    (layers[0] / "etc/passwd").symlink_to("/store/passwd")
+    assert find_user(layers, "nginx").uid == 101

@@ -59,7 +59,10 @@ async def test_a_container_runs_what_its_image_says(
     assert present is not None
     assert (present.id, present.username, [*present.repo_tags]) == (image_id, "web", [name])
     spec = cri.ImageSpec(image=name)
-    await node.ended(await node.run(image=spec))
+    first = await node.run(image=spec)
+    await node.ended(first)
+    status = await node.status(first)
+    assert (status.image_id, status.image_ref) == (image_id, f"{name[:-2]}@{shop.digest}")
     assert node.log() == "101\n102\n/srv /srv blue\n"
     other = await node.run(name="other", image=spec, args=[b'echo "$0 $COLOUR"', b"hello"])
     await node.ended(other)
@@ -85,7 +88,7 @@ async def test_a_container_keeps_its_image_and_nothing_is_left_of_it(
 
 
 async def test_an_image_that_is_not_there_is_an_error(node: Node, registry: TestRegistry) -> None:
-    with pytest.raises(grpc.aio.AioRpcError, match="not found") as caught:
+    with pytest.raises(grpc.aio.AioRpcError, match=r"not found.*podling image map") as caught:
         await pull(node, f"{registry.address}/gone:1")
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
@@ -139,3 +142,19 @@ async def test_a_volume_of_the_image_keeps_its_files_and_owner_in_a_read_only_ro
     await node.ended(await node.run("sh", "-c", script, image=spec, linux=linux))
     assert node.log().startswith("seed\n101:700\n")
     assert "/new: Read-only file system" in node.log()
+
+
+async def test_a_command_never_runs_on_the_node_once_the_manifest_was_found(
+    node: Node, shop: MadeImage
+) -> None:
+    async with serving() as registry:
+        name = registry.push("shop:1", shop)
+        registry.blobs.clear()
+        with pytest.raises(grpc.aio.AioRpcError, match="404"):
+            await pull(node, name)
+    await pull(node, f"{registry.address}/other:1")  # Now the registry is known to be away.
+    with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
+        await pull(node, name)
+    assert await found(node, name) is None
+    with pytest.raises(grpc.aio.AioRpcError, match="not pulled completely"):
+        await node.run("sh", "-c", "echo here", image=cri.ImageSpec(image=name))

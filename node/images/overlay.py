@@ -1,0 +1,90 @@
+"""Finds paths in unpacked layers the way overlayfs would show them, without mounting anything."""
+
+import errno
+import os
+import stat
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from podling.node.images.descriptors import InvalidImage
+
+LINK_LIMIT: Final = 40
+"""Links followed on the way to one file, as the kernel does."""
+OPAQUE_ATTRIBUTES: Final = "trusted.overlay.opaque", "user.overlay.opaque"
+
+Parts = tuple[str, ...]
+"""A path from the root, without links, `.` or `..` before its last part."""
+
+
+class Overlay:
+    """A view of layers that do not change while it is used."""
+
+    def __init__(self, layers: Sequence[Path]) -> None:
+        """`layers`: the highest first."""
+        self._stacks: dict[Parts, list[str]] = {(): [*map(os.path.realpath, layers)]}
+
+    def visible(self, parts: Parts) -> str | None:
+        """The entry of the highest layer that has one, unless a layer above it hides it."""
+        for length in range(1, len(parts) + 1):
+            if parts[:length] not in self._stacks:
+                self._stacks[parts[:length]] = _stack(
+                    self._stacks[parts[: length - 1]], parts[length - 1]
+                )
+        return next(iter(self._stacks[parts]), None)
+
+    def link_at(self, parts: Parts) -> str | None:
+        path = self.visible(parts)
+        return os.readlink(path) if path and os.path.islink(path) else None
+
+    def file(self, name: str) -> Path | None:
+        """The regular file that `name` leads to inside the image. Raises InvalidImage."""
+        path = self.visible(resolve(name, self.link_at))
+        return Path(path) if path and os.path.isfile(path) else None
+
+
+def resolve(name: str, link_at: Callable[[Parts], str | None]) -> Parts:
+    """Follow the links in a path as a container would, never leaving the root."""
+    waiting, way, links = name.split("/")[::-1], list[str](), 0
+    while waiting:
+        part = waiting.pop()
+        if part == "..":
+            del way[-1:]
+        elif part in ("", "."):
+            continue
+        elif (target := link_at((*way, part))) is None:
+            way.append(part)
+        elif (links := links + 1) > LINK_LIMIT:
+            raise InvalidImage(f"{name}: {os.strerror(errno.ELOOP)}")
+        else:
+            way = [] if target.startswith("/") else way
+            waiting += target.split("/")[::-1]
+    return tuple(way)
+
+
+def is_whiteout(path: str) -> bool:
+    try:
+        status = os.lstat(path)
+    except OSError:
+        return False
+    return stat.S_ISCHR(status.st_mode) and status.st_rdev == 0
+
+
+def is_directory(path: str) -> bool:
+    """Not a link to one."""
+    return os.path.isdir(path) and not os.path.islink(path)
+
+
+def _stack(parents: Sequence[str], name: str) -> list[str]:
+    """The directories that are merged under one name, or the one other entry that has it."""
+    found: list[str] = []
+    for parent in filter(is_directory, parents):
+        path = os.path.join(parent, name)
+        if not os.path.lexists(path):
+            continue
+        if not is_directory(path):
+            return found if found or is_whiteout(path) else [path]
+        found.append(path)
+        if any(each in OPAQUE_ATTRIBUTES for each in os.listxattr(path)):
+            break
+    return found

@@ -1,0 +1,73 @@
+"""What pulls that have not finished leave in an image store.
+
+    ingest/<digest>     the beginning of a blob, locked by whoever is downloading it
+    found/<hash>        a mark for a name whose manifest was found, but whose image is incomplete
+
+The locks are those of files, so they hold among the pulls of one node and of several nodes alike.
+"""
+
+import asyncio
+import fcntl
+import hashlib
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import BinaryIO, Final
+
+from podling.node.images.descriptors import InvalidImage
+from podling.node.images.image_store import INGEST, ImageStore
+from podling.node.images.references import Reference
+
+POLL: Final = 0.05
+"""Seconds between attempts to lock a blob that another pull is downloading."""
+
+
+@asynccontextmanager
+async def partial_blob(store: ImageStore, digest: str) -> AsyncIterator[BinaryIO | None]:
+    """The caller's own file with what was downloaded so far, positioned at its end.
+
+    None if the store has the blob, perhaps after a wait for another pull.
+    """
+    path = store.folder / INGEST / store.blob(digest).name
+    while not store.has_blob(digest):
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+b") as file:
+            if _lock(file, path) and not store.has_blob(digest):
+                file.seek(0, os.SEEK_END)
+                yield file
+                return
+        await asyncio.sleep(POLL)
+    yield None
+
+
+async def commit(store: ImageStore, digest: str, file: BinaryIO) -> None:
+    """Turn a partial blob into the blob. Raises InvalidImage, and empties it, if it is wrong."""
+    blob = store.blob(digest)
+    path = store.folder / INGEST / blob.name
+    file.flush()
+    found = await asyncio.get_running_loop().run_in_executor(None, _synced_digest, path)
+    if found != digest:
+        file.truncate(file.seek(0))
+        raise InvalidImage(f"the blob {digest} has the digest {found}")
+    blob.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+    path.replace(blob)
+
+
+def found_mark(store: ImageStore, reference: Reference) -> Path:
+    return store.folder / "found" / hashlib.sha256(str(reference).encode()).hexdigest()
+
+
+def _lock(file: BinaryIO, path: Path) -> bool:
+    """False also if the last holder has renamed the file since it was opened."""
+    try:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        return os.path.samestat(os.fstat(file.fileno()), path.stat())
+    except (BlockingIOError, FileNotFoundError):
+        return False
+
+
+def _synced_digest(path: Path) -> str:
+    with path.open("rb") as file:
+        os.fsync(file.fileno())
+        return f"sha256:{hashlib.file_digest(file, 'sha256').hexdigest()}"

@@ -1,0 +1,72 @@
+"""The logins of `docker login`: those in its config.json, and those of its credential helpers."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+from typing import Any, Final
+
+from podling.launcher.errors import LauncherError
+from podling.node.images import logins
+from podling.node.images.logins import Credentials
+from podling.node.images.references import DEFAULT_REGISTRY, Reference
+
+HUB: Final = "https://index.docker.io/v1/"
+"""The name under which Docker keeps the login of docker.io."""
+HELPER_SECONDS: Final = 120.0
+"""Long enough to type the passphrase of a keyring."""
+
+
+class LoginError(LauncherError):
+    """The configuration cannot be read, or its credential helper fails."""
+
+
+def find(image: Reference) -> list[Credentials]:
+    """The credentials to try for an image, in order. Raises LoginError."""
+    path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
+    config = _read(path)
+    server = HUB if image.registry == DEFAULT_REGISTRY else image.registry
+    helpers = config.get("credHelpers") or {}
+    helper = helpers.get(server) or helpers.get(image.registry) or config.get("credsStore")
+    found = [_ask(f"docker-credential-{helper}", server)] if helper else []
+    found += logins.credentials(config.get("auths"), image)
+    return [each for each in found if each != Credentials()]
+
+
+def _read(path: Path) -> dict[str, Any]:
+    try:
+        config: dict[str, Any] = json.loads(path.read_bytes())
+    except FileNotFoundError:
+        return {}
+    except (OSError, ValueError) as error:
+        raise LoginError(f"{path}: {error}") from None
+    return config
+
+
+def _ask(program: str, server: str) -> Credentials:
+    """The protocol is that of github.com/docker/docker-credential-helpers."""
+    try:
+        done = subprocess.run(
+            [program, "get"],
+            input=server,
+            stdout=subprocess.PIPE,
+            text=True,
+            errors="replace",
+            timeout=HELPER_SECONDS,
+            check=False,
+        )
+    except FileNotFoundError:
+        raise LoginError(f"the credential helper {program} is not on the PATH") from None
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise LoginError(f"the credential helper {program} failed: {error}") from None
+    if done.returncode and "credentials not found" in done.stdout:
+        return Credentials()
+    if done.returncode:
+        reason = done.stdout.strip() or f"exit code {done.returncode}"
+        raise LoginError(f"the credential helper {program} failed: {reason}")
+    try:
+        answer = json.loads(done.stdout)
+        user, secret = str(answer["Username"]), str(answer["Secret"])
+    except (ValueError, KeyError, TypeError):
+        raise LoginError(f"the credential helper {program} gave no Username and Secret") from None
+    return Credentials(identity_token=secret) if user == "<token>" else Credentials(user, secret)
