@@ -8,13 +8,13 @@ from typing import Any
 import grpc
 import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
-from grpc_health.v1.health import aio as health
 from grpc_reflection.v1alpha import reflection
 
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.cluster_grpc import status_codes
+from podling.controlplane.apiserver.cluster_grpc.health import HealthService
 from podling.controlplane.apiserver.cluster_grpc.message_budget import MessageBudget
 from podling.controlplane.apiserver.cluster_grpc.objects import ObjectsService, user_of_peer
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
@@ -69,6 +69,8 @@ class GrpcServerConfig:
     message_seconds: float = 10.0
     """How long a call's message may take to come."""
     handshake_seconds: float = GRPC_HANDSHAKE_SECONDS
+    shared_address: str = ""
+    """A further `host:port` on which all replicas of a machine listen (SO_REUSEPORT)."""
 
 
 class GrpcServer:
@@ -81,7 +83,7 @@ class GrpcServer:
         self._core = core
         self._report = report
         self.messages = MessageBudget(config.message_bytes_max, config.message_seconds)
-        self._health = health.HealthServicer()
+        self._health = HealthService(core.readiness, _services())
         self._server: grpc.aio.Server | None = None
         self.port = 0
         """The port it listens on, once started."""
@@ -96,7 +98,7 @@ class GrpcServer:
                 ("grpc.max_concurrent_streams", STREAMS_MAX),
                 # What is compressed may be a thousand times as large in memory.
                 ("grpc.compression_enabled_algorithms_bitset", 1),
-                ("grpc.so_reuseport", 0),
+                ("grpc.so_reuseport", int(bool(self._config.shared_address))),
                 ("grpc.server_handshake_timeout_ms", int(self._config.handshake_seconds * 1000)),
                 # A client that watches may want to know whether this server still lives.
                 ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
@@ -109,14 +111,13 @@ class GrpcServer:
             ClusterService(self._report, self._user_of, self._config.podling_version), server
         )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, server)
-        services = [service.full_name for service in _services()]
-        names = (*services, health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
+        names = (*_services(), health_pb2.DESCRIPTOR.services_by_name["Health"].full_name)
         reflection.enable_server_reflection((*names, reflection.SERVICE_NAME), server)
-        self.port = _bind(server, self._config)
+        self.port = _bind(server, self._config.address, self._config.tls)
+        if self._config.shared_address:
+            _bind(server, self._config.shared_address, self._config.tls)
         await server.start()
         self._server = server
-        for name in ("", *services):
-            await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)
 
     def _user_of(self, context: Any) -> User:
         user = user_of_peer(context)
@@ -125,7 +126,7 @@ class GrpcServer:
     async def stop(self) -> None:
         """Unready first; then calls under way have a moment to end."""
         if self._server is not None:
-            await self._health.enter_graceful_shutdown()
+            self._health.shut_down()
             await self._server.stop(STOP_GRACE)
             self._server = None
 
@@ -166,20 +167,20 @@ def _replica(report: ReplicaReport) -> cluster_pb2.Replica:
     )
 
 
-def _services() -> list[Any]:
-    return list(cluster_pb2.DESCRIPTOR.services_by_name.values())
+def _services() -> list[str]:
+    return [service.full_name for service in cluster_pb2.DESCRIPTOR.services_by_name.values()]
 
 
-def _bind(server: grpc.aio.Server, config: GrpcServerConfig) -> int:
+def _bind(server: grpc.aio.Server, address: str, tls: TlsFiles | None) -> int:
     try:
-        if config.tls is None:
-            return server.add_insecure_port(config.address)
-        key, certificate = Path(config.tls.key), Path(config.tls.certificate)
+        if tls is None:
+            return server.add_insecure_port(address)
+        key, certificate = Path(tls.key), Path(tls.certificate)
         credentials = grpc.ssl_server_credentials(
             [(key.read_bytes(), certificate.read_bytes())],
-            root_certificates=Path(config.tls.client_ca).read_bytes(),
+            root_certificates=Path(tls.client_ca).read_bytes(),
             require_client_auth=True,
         )
-        return server.add_secure_port(config.address, credentials)
+        return server.add_secure_port(address, credentials)
     except RuntimeError as error:
-        raise OSError(f"cannot listen on {config.address}: {error}") from error
+        raise OSError(f"cannot listen on {address}: {error}") from error
