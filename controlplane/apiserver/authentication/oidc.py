@@ -1,25 +1,24 @@
 """Users who sign in elsewhere, at an OpenID provider, and show its ID token here."""
 
-import asyncio
-import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import aiohttp
 import jwt
 
 from podling.aiokit.clock import WallClock
-from podling.aiokit.tls import verifying_context
 from podling.controlplane.apiserver.access.authn import InvalidToken
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
+from podling.controlplane.apiserver.authentication.oidc_provider import (
+    FAILURES,
+    ProviderKeys,
+    download,
+)
 
-DISCOVERY = "/.well-known/openid-configuration"
-TIMEOUT = 10.0
-"""Seconds for one document."""
-REFRESH = 10.0
-"""Seconds between two looks at the provider's keys, however many tokens name an unknown one."""
+GOOGLE = "accounts.google.com"
+"""Google leaves the scheme out of some tokens' issuer."""
 
 
 class OidcTokens:
@@ -29,59 +28,44 @@ class OidcTokens:
         self._config = config
         self._audiences = audiences
         self._clock = clock
-        self._jws = jwt.PyJWS(list(config.signing_algs))
-        self._keys: dict[str | None, jwt.PyJWK] = {}
-        self._looked = -REFRESH
-        self._looking = asyncio.Lock()
+        self._providers: dict[str, ProviderKeys] = {}
+        """By issuer: the configured one, and those of the distributed claims that it refers to."""
 
     async def authenticate(self, token: str, audiences: Sequence[str]) -> Authenticated | None:
         common = tuple(each for each in audiences if each in self._audiences)
-        if (audiences and not common) or not self._is_issuer_of(token):
+        if (audiences and not common) or _issuer_of(token) != self._config.issuer_url:
             return None
         try:
-            key = await self._key(jwt.get_unverified_header(token).get("kid"))
-            claims = json.loads(self._jws.decode(token, key, list(self._config.signing_algs)))
-        except (jwt.PyJWTError, ValueError, aiohttp.ClientError, OSError) as error:
+            claims = await self._verify(token)
+            if source := oidc_claims.groups_source(claims, self._config):
+                claims[self._config.groups_claim] = await self._distributed_groups(*source)
+        except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's password.
+            raise InvalidToken(f"oidc: verify token: the proxy answered {error.status}") from None
+        except FAILURES as error:
             raise InvalidToken(f"oidc: verify token: {error}") from None
         return Authenticated(oidc_claims.user_of(claims, self._config, self._clock()), common)
 
-    def _is_issuer_of(self, token: str) -> bool:
-        try:
-            claims = jwt.decode(token, options={"verify_signature": False})
-        except (jwt.PyJWTError, ValueError, RecursionError):
-            return False
-        return bool(claims.get("iss") == self._config.issuer_url)
+    async def _verify(self, token: str) -> dict[str, Any]:
+        issuer = _issuer_of(token)
+        if issuer not in self._providers:
+            self._providers[issuer] = ProviderKeys(issuer, self._config)
+        claims = await self._providers[issuer].verify(token)
+        oidc_claims.check_validity(claims, self._config, self._clock())
+        return claims
 
-    async def _key(self, name: str | None) -> jwt.PyJWK:
-        if name in self._keys:  # A fetch for a forged token must not delay valid ones.
-            return self._keys[name]
-        async with self._looking:
-            now = asyncio.get_running_loop().time()
-            if name not in self._keys and now - self._looked >= REFRESH:
-                self._looked = now
-                self._keys = await self._fetch()
-        if name not in self._keys:
-            raise InvalidToken("oidc: verify token: signed with an unknown key")
-        return self._keys[name]
-
-    async def _fetch(self) -> dict[str | None, jwt.PyJWK]:
-        issuer = self._config.issuer_url
-        context = verifying_context(cadata=self._config.authority)
-        async with aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(ssl=context),
-            timeout=aiohttp.ClientTimeout(total=TIMEOUT),
-            raise_for_status=True,
-        ) as session:
-            configuration = await _document(session, issuer.rstrip("/") + DISCOVERY)
-            if configuration.get("issuer") != issuer:
-                raise ValueError(f"the provider calls itself {configuration.get('issuer')}")
-            keys = jwt.PyJWKSet.from_dict(await _document(session, configuration["jwks_uri"]))
-        return {key.key_id: key for key in keys.keys}
+    async def _distributed_groups(self, endpoint: str, access_token: str) -> Any:
+        """OpenID Connect Core, section 5.6.2: the endpoint answers with another signed token."""
+        token = (await download(endpoint, self._config, access_token)).decode().strip()
+        claims, name = await self._verify(token), self._config.groups_claim
+        if name not in claims:
+            raise ValueError(f'the distributed claim "{name}" is not in the token of its endpoint')
+        return claims[name]
 
 
-async def _document(session: aiohttp.ClientSession, url: str) -> dict[str, Any]:
-    async with session.get(url) as answer:
-        found = json.loads(await answer.read())
-    if not isinstance(found, Mapping):
-        raise ValueError(f"{url} is no JSON object")
-    return dict(found)
+def _issuer_of(token: str) -> str:
+    """Not verified yet; empty if it is no JSON Web Token."""
+    try:
+        issuer = jwt.decode(token, options={"verify_signature": False}).get("iss")
+    except (jwt.PyJWTError, ValueError, RecursionError):
+        return ""
+    return f"https://{GOOGLE}" if issuer == GOOGLE else str(issuer or "")

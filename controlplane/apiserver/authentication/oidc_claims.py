@@ -10,6 +10,8 @@ from typing import Any
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 
 NO_PREFIX = "-"
+CLOCK_SKEW = 60.0
+"""Seconds that a provider's clock may be ahead, as in go-oidc. Expiry has no such leeway."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +39,10 @@ NO_OIDC = OidcConfig("", "")
 
 def user_of(claims: Mapping[str, Any], config: OidcConfig, now: float) -> User:
     """The user behind claims that the provider signed. Raises InvalidToken."""
-    _check(claims, config, now)
+    check_validity(claims, config, now)
+    for claim, value in config.required_claims.items():
+        if claims.get(claim) != value:
+            raise InvalidToken(f"oidc: required claim {claim} not present, or not {value}")
     name = claims.get(config.username_claim)
     if not isinstance(name, str) or not name:
         raise InvalidToken(f'oidc: parse username claims "{config.username_claim}": not a name')
@@ -56,17 +61,28 @@ def _prefix(config: OidcConfig) -> str:
     return f"{config.issuer_url}#"
 
 
-def _check(claims: Mapping[str, Any], config: OidcConfig, now: float) -> None:
+def groups_source(claims: Mapping[str, Any], config: OidcConfig) -> tuple[str, str] | None:
+    """The endpoint and access token of the groups, if they are a distributed claim."""
+    name = config.groups_claim
+    try:
+        if not name or name in claims or name not in claims.get("_claim_names", ()):
+            return None
+        source = claims["_claim_sources"][claims["_claim_names"][name]]
+        endpoint, access_token = source.get("endpoint"), source.get("access_token") or ""
+    except (KeyError, TypeError, AttributeError):
+        raise InvalidToken(f'oidc: the distributed claim "{name}" has no source') from None
+    return (str(endpoint), str(access_token)) if endpoint else None
+
+
+def check_validity(claims: Mapping[str, Any], config: OidcConfig, now: float) -> None:
+    """Raises InvalidToken if the token is for another client or another time."""
     if config.client_id not in _texts(claims.get("aud")):
         raise InvalidToken(f'oidc: verify token: expected audience "{config.client_id}"')
     expires, begins = claims.get("exp"), claims.get("nbf", now)
     if not isinstance(expires, int | float) or expires <= now:
         raise InvalidToken("oidc: verify token: token is expired")
-    if not isinstance(begins, int | float) or begins > now:
+    if not isinstance(begins, int | float) or begins > now + CLOCK_SKEW:
         raise InvalidToken("oidc: verify token: token is not valid yet")
-    for claim, value in config.required_claims.items():
-        if claims.get(claim) != value:
-            raise InvalidToken(f"oidc: required claim {claim} not present, or not {value}")
 
 
 def _texts(value: Any) -> Sequence[str]:

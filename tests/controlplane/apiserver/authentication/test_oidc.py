@@ -1,16 +1,21 @@
 """Users of an OpenID provider: a real one over TLS, and the rules for its claims."""
 
+import asyncio
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import jwt
 import pytest
 from aiohttp import web
+from cryptography.hazmat.primitives.asymmetric import rsa
 
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.oidc import OidcTokens
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
+from podling.controlplane.apiserver.authentication.oidc_provider import ProviderKeys
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from tests.controlplane.apiserver.api import NOW, TOKEN_KEY
 from tests.controlplane.apiserver.server import HOST, Certificates
@@ -25,6 +30,7 @@ CLAIMS = {"iss": ISSUER, "aud": "podling", "exp": NOW + 60, "sub": "jane", "emai
     [
         ({}, {}, User(f"{ISSUER}#jane", (AUTHENTICATED,))),
         ({"username_prefix": "-"}, {"aud": ["a", "podling"]}, User("jane", (AUTHENTICATED,))),
+        ({"username_prefix": "-"}, {"nbf": NOW + 60}, User("jane", (AUTHENTICATED,))),
         ({"username_claim": "email"}, {}, User("j@x.org", (AUTHENTICATED,))),
         (
             {"username_prefix": "oidc:", "groups_claim": "roles", "groups_prefix": "oidc:"},
@@ -43,7 +49,7 @@ def test_claims_become_a_user(config: Any, claims: Any, user: User) -> None:
     [
         ({}, {"aud": "another"}, "expected audience"),
         ({}, {"exp": NOW}, "expired"),
-        ({}, {"nbf": NOW + 1}, "not valid yet"),
+        ({}, {"nbf": NOW + 61}, "not valid yet"),
         ({}, {"sub": None}, "parse username"),
         ({"username_claim": "email"}, {"email_verified": False}, "email not verified"),
         ({"required_claims": {"org": "x"}}, {}, "required claim org"),
@@ -55,13 +61,21 @@ def test_claims_that_do_not_authenticate(config: Any, claims: Any, reason: str) 
 
 
 @pytest.fixture
-async def provider(tmp_path: Path) -> AsyncIterator[OidcConfig]:
+def published() -> dict[str, Any]:
+    """The provider's documents by path, apart from its configuration."""
+    return {"/keys": TokenKeys(TOKEN_KEY).key_set()}
+
+
+@pytest.fixture
+async def provider(tmp_path: Path, published: dict[str, Any]) -> AsyncIterator[OidcConfig]:
     """Publishes the keys of `TOKEN_KEY`."""
     certificates, issuer = Certificates(tmp_path), ""
 
     async def answer(request: web.Request) -> web.Response:
         if request.path == "/keys":
-            return web.json_response(TokenKeys(TOKEN_KEY).key_set())
+            return web.json_response(published["/keys"])
+        if request.headers.get("Authorization") == "Bearer for-groups":
+            return web.Response(text=published[request.path])
         return web.json_response({"issuer": issuer, "jwks_uri": f"{issuer}/keys"})
 
     context = certificates.server_context("server")
@@ -94,3 +108,70 @@ async def test_an_unavailable_provider_authenticates_no_user(provider: OidcConfi
     text = TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": away.issuer_url})
     with pytest.raises(InvalidToken, match="verify token"):
         await OidcTokens(away, ["api"], lambda: NOW).authenticate(text, ["api"])
+
+
+def new_key(**fields: str) -> tuple[Any, dict[str, Any]]:
+    key = rsa.generate_private_key(65537, 2048)
+    return key, {**jwt.algorithms.RSAAlgorithm.to_jwk(key.public_key(), as_dict=True), **fields}
+
+
+async def test_a_key_without_an_algorithm_verifies_tokens_that_name_no_key(
+    provider: OidcConfig, published
+) -> None:
+    key, public = new_key(kid="b")
+    published["/keys"]["keys"] += [new_key(kid="a")[1], "nonsense", public]
+    keys = ProviderKeys(provider.issuer_url, replace(provider, signing_algs=("PS256", "RS512")))
+    for algorithm in ("PS256", "RS512"):
+        assert await keys.verify(jwt.encode(CLAIMS, key, algorithm)) == CLAIMS
+    with pytest.raises(ValueError, match="unsupported algorithm RS256"):
+        await keys.verify(jwt.encode(CLAIMS, key, "RS256"))
+
+
+async def test_a_new_key_under_the_old_id_is_fetched_but_not_for_every_token(
+    provider: OidcConfig, published
+) -> None:
+    config = replace(provider, signing_algs=("RS256",))
+    eager, patient = (ProviderKeys(config.issuer_url, config, pause) for pause in (0, 3600))
+    tokens = []
+    for _ in range(2):
+        key, public = new_key(kid="same")
+        published["/keys"] = {"keys": [public]}
+        tokens.append(jwt.encode(CLAIMS, key, "RS256", {"kid": "same"}))
+        assert await eager.verify(tokens[-1]) == await patient.verify(tokens[0]) == CLAIMS
+    for keys, token in (eager, tokens[0]), (patient, tokens[1]):
+        with pytest.raises(jwt.InvalidSignatureError):
+            await keys.verify(token)
+
+
+async def test_groups_may_be_a_distributed_claim(provider: OidcConfig, published) -> None:
+    issuer, sign = provider.issuer_url, TokenKeys(TOKEN_KEY).sign
+    tokens = OidcTokens(replace(provider, groups_claim="groups"), [], lambda: NOW)
+    sources = {"a": {"endpoint": f"{issuer}/groups", "access_token": "for-groups"}}
+    claims = {**CLAIMS, "iss": issuer}
+    token = sign({**claims, "_claim_names": {"groups": "a"}, "_claim_sources": sources})
+    published["/groups"] = sign({**claims, "groups": ["ops"]})
+    assert (await tokens.authenticate(token, [])).user.groups == ("ops", AUTHENTICATED)
+    published["/groups"] = sign({**claims, "groups": ["ops"], "aud": "another"})
+    with pytest.raises(InvalidToken, match="expected audience"):
+        await tokens.authenticate(token, [])
+
+
+@pytest.mark.parametrize(
+    ("issuer", "claimed"),
+    [(ISSUER, ISSUER), ("https://accounts.google.com", "accounts.google.com")],
+)
+async def test_the_provider_is_reached_through_the_proxy(monkeypatch, issuer, claimed) -> None:
+    asked = []
+
+    async def refuse(reader, writer) -> None:
+        asked.append((await reader.readuntil(b"\r\n\r\n")).split()[1].decode())
+        writer.write(b"HTTP/1.1 403 Forbidden\r\n\r\n")
+        writer.close()
+
+    async with await asyncio.start_server(refuse, HOST, 0) as proxy:
+        monkeypatch.setenv("HTTPS_PROXY", f"ann:secret@{HOST}:{proxy.sockets[0].getsockname()[1]}")
+        monkeypatch.setenv("NO_PROXY", "other.example")
+        tokens = OidcTokens(OidcConfig(issuer, "podling", signing_algs=("ES256",)), [], lambda: NOW)
+        with pytest.raises(InvalidToken, match=r"the proxy answered 403$"):
+            await tokens.authenticate(TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": claimed}), [])
+    assert asked == [f"{issuer.removeprefix('https://')}:443"]
