@@ -98,7 +98,9 @@ def _may_help(cycle: Cycle, node: NodeInfo) -> bool:
     if rejection is None:
         return True
     plugin, reasons = rejection
-    return plugin.helped_by_preemption and plugin.unresolvable.isdisjoint(reasons)
+    if not plugin.helped_by_preemption or not plugin.unresolvable.isdisjoint(reasons):
+        return False
+    return not plugin.is_too_large(cycle.pod, node)
 
 
 def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preemption | Sequence[str]:

@@ -156,12 +156,14 @@ class HorizontalPodAutoscalerController:
         """The kind of what is scaled, and its Scale."""
         reference = report.spec["scaleTargetRef"]
         api_version, kind_name = reference.get("apiVersion") or "v1", reference["kind"]
-        kind = self._served.find(api_version, kind_name)
+        # The version does not matter: old charts name ones that are no longer served.
+        wanted = (api_version.rpartition("/")[0], kind_name)
+        kind = self._served.find(api_version, kind_name) or next(
+            (each for each in self._served.kinds if (each.group, each.kind) == wanted), None
+        )
         try:
             if kind is None:
-                text = (
-                    f'no matches for kind "{kind_name}" in group "{api_version.rpartition("/")[0]}"'
-                )
+                text = f'no matches for kind "{kind_name}" in group "{wanted[0]}"'
                 raise ApiError(text, code=404, reason="NotFound")
             namespace = meta.namespace(report.autoscaler)
             scale = await self._context.client.get(

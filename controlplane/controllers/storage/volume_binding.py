@@ -7,6 +7,7 @@ volumes, and an annotation tells a provisioner that it has to make one.
 
 from typing import Any
 
+from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.controlplane.controllers.storage import volume_claims
@@ -23,6 +24,7 @@ from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 
 UNBOUND_INDEX = "controllers/unbound-claims"
+CONSUMER_INDEX = "controllers/unscheduled-consumers"
 WAITING = (
     "Waiting for a volume to be created either by the external provisioner '{}' or manually by the "
     "system administrator. If volume creation is delayed, please verify that the provisioner is "
@@ -35,6 +37,13 @@ def by_class(claim: Object) -> list[str]:
     return [] if volumes.is_bound(claim) else [volumes.class_of(claim)]
 
 
+def awaited_claims(pod: Object) -> list[str]:
+    """The index CONSUMER_INDEX: pods that wait for a node, by the keys of their claims."""
+    if pod_state.node_name(pod) or pod_state.is_finished(pod):
+        return []
+    return [meta.join_key(meta.namespace(pod), name) for _, name in volumes.claims_of(pod)]
+
+
 class ClaimBindingController(Controller):
     """Reconciles the keys of PersistentVolumeClaims."""
 
@@ -44,6 +53,9 @@ class ClaimBindingController(Controller):
         self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
         self._volumes.add_index(volumes.INDEX, volumes.by_claim_or_class)
         self._classes = context.informers.informer(kinds.STORAGE_CLASS)
+        self._pods = context.informers.informer(kinds.POD)
+        self._pods.add_index(CONSUMER_INDEX, awaited_claims)
+        self.also(self._pods, awaited_claims)
         self.also(self._volumes, self._claimants)
         self.also(self._classes, self._members)
 
@@ -62,7 +74,11 @@ class ClaimBindingController(Controller):
         claim = self.owners.get(key)
         if claim is None:
             return DONE
-        match volume_claims.plan(claim, self._candidates(claim), self._classes_by_name()):
+        consumers = [
+            meta.split_key(pod)[1] for pod in self._pods.keys_by_index(CONSUMER_INDEX, key)
+        ]
+        candidates, classes = self._candidates(claim), self._classes_by_name()
+        match volume_claims.plan(claim, candidates, classes, consumers):
             case Bind(volume):
                 await self._bind(volume, claim)
             case TakeDefaultClass(name):

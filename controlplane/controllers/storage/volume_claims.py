@@ -3,7 +3,7 @@
 Source: kube-controller-manager's `syncClaim`; reasons and texts are upstream's.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from podling.kube.objects import meta, volumes
@@ -48,8 +48,16 @@ class Stay:
 Plan = Bind | TakeDefaultClass | Provision | Stay
 
 
-def plan(claim: Object, candidates: Iterable[Object], classes: Mapping[str, Object]) -> Plan:
-    """`candidates`: the volume that the claim names, those that name the claim, free ones."""
+def plan(
+    claim: Object,
+    candidates: Iterable[Object],
+    classes: Mapping[str, Object],
+    consumers: Sequence[str] = (),
+) -> Plan:
+    """`candidates`: the volume that the claim names, those that name the claim, free ones.
+
+    `consumers`: the names of the pods that use the claim and have no node yet.
+    """
     candidates = list(candidates)
     name = claim["spec"].get("volumeName")
     named = next((one for one in candidates if meta.name(one) == name), None)
@@ -69,7 +77,7 @@ def plan(claim: Object, candidates: Iterable[Object], classes: Mapping[str, Obje
         default := volumes.default_of(classes.values(), volumes.DEFAULT_MARKS)
     ):
         return TakeDefaultClass(default)
-    return _plan_provisioning(claim, storage_class)
+    return _plan_provisioning(claim, storage_class, consumers)
 
 
 def _plan_bound(claim: Object, volume: Object | None) -> Plan:
@@ -103,7 +111,9 @@ def _plan_named(claim: Object, volume: Object | None) -> Plan:
     return Bind(volume)
 
 
-def _plan_provisioning(claim: Object, storage_class: Object | None) -> Plan:
+def _plan_provisioning(
+    claim: Object, storage_class: Object | None, consumers: Sequence[str]
+) -> Plan:
     name = volumes.class_of(claim)
     if not name:
         text = "no persistent volumes available for this claim and no storage class is set"
@@ -113,6 +123,9 @@ def _plan_provisioning(claim: Object, storage_class: Object | None) -> Plan:
         return Stay(PENDING, "ProvisioningFailed", text, warning=True)
     waits = volumes.waits_for_consumer(storage_class)
     if waits and volumes.SELECTED_NODE not in meta.annotations(claim):
+        if consumers:
+            pods = f"pod{'s' if len(consumers) > 1 else ''} {','.join(consumers)}"
+            return Stay(PENDING, "WaitForPodScheduled", f"waiting for {pods} to be scheduled")
         text = "waiting for first consumer to be created before binding"
         return Stay(PENDING, "WaitForFirstConsumer", text)
     provisioner = storage_class["provisioner"]

@@ -83,6 +83,12 @@ class NodeResourcesFit(Plugin[PodInfo]):
                 reasons.append(f"Insufficient {name}")
         return reasons or ACCEPTED
 
+    def is_too_large(self, pod: PodInfo, node: NodeInfo) -> bool:
+        return any(
+            amount > node.facts.allocatable.get(name, 0) and not self._is_ignored(name)
+            for name, amount in pod.requests.items()
+        )
+
     def _is_ignored(self, name: str) -> bool:
         domain, slash, _ = name.partition("/")
         return name in self._ignored or bool(slash and domain in self._ignored)

@@ -97,6 +97,10 @@ class Plugin(Generic[State]):
         """The reasons against the node, in upstream's words; none: the pod may run there."""
         return ACCEPTED
 
+    def is_too_large(self, pod: PodInfo, node: NodeInfo) -> bool:
+        """Whether the pod would not fit even if the node were empty, so preemption is useless."""
+        return False
+
     def score(self, state: State, nodes: Sequence[NodeInfo]) -> list[float] | None:
         """Points for each node, 0 to 100, the more the better; None: all are alike."""
         return None

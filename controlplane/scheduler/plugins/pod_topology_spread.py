@@ -23,7 +23,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
 )
 from podling.controlplane.scheduler.pod_info import PodInfo, SpreadConstraint
 from podling.controlplane.scheduler.snapshot import Snapshot
-from podling.kube.objects.label_selectors import LabelSelector
+from podling.kube.objects.label_selectors import NOTHING, LabelSelector
 from podling.kube.objects.node_selection import (
     NO_EXECUTE,
     NO_SCHEDULE,
@@ -59,7 +59,8 @@ class _Counted(PodQuery):
         return cls(
             rule.topology_key,
             pod.namespace,
-            rule.selector,
+            # As upstream, an empty selector counts no pods.
+            NOTHING if rule.selector and rule.selector.matches_everything else rule.selector,
             pod.group if rule.selector is None else None,
             needed,
             pod.nodes if rule.honors_affinity else None,

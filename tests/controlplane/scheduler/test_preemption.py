@@ -69,7 +69,7 @@ def test_a_budget_is_broken_only_where_nothing_else_helps() -> None:
         (full("n1", running("a", 10)), {}, "1 No preemption victims found"),
         (full("n1", running("a", 1), unschedulable=True), {}, "1 Preemption is not helpful"),
         (full("n1", running("a", 1)), {"preemptionPolicy": "Never"}, "preemptionPolicy=Never"),
-        (full("n1", running("a", 1)), {"requests": {"cpu": "2"}}, "1 Insufficient cpu"),
+        (full("n1", running("a", 1)), {"requests": {"cpu": "2"}}, "1 Preemption is not helpful"),
     ],
 )
 def test_why_nothing_can_be_done(node: NodeInfo, pod: dict[str, Any], why: str) -> None:

@@ -286,3 +286,13 @@ async def test_what_cannot_be_had_is_said() -> None:
             )
 
         await world.until("the condition says why", says)
+
+
+async def test_the_version_of_the_target_does_not_matter() -> None:
+    async with running(FAST, nodes=Load()) as world:
+        await world.make(kinds.DEPLOYMENT, deployment())
+        old = autoscaler("web")
+        old["spec"]["scaleTargetRef"]["apiVersion"] = "apps/v1beta2"
+        old["spec"]["minReplicas"] = 2
+        await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, old)
+        await world.until_counts("web", replicas=2)

@@ -70,6 +70,18 @@ async def said(world: World, name: str, reason: str) -> str:
     return messages[0]
 
 
+async def test_a_claim_names_the_pod_that_waits_for_a_node(world: World) -> None:
+    await world.client.create(CLAIM, a_claim())
+    await said(world, "data", "WaitForFirstConsumer")
+    spec = {
+        "containers": [{"name": "main", "image": "shop"}],
+        "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}],
+    }
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}
+    await world.client.create(kinds.POD, pod, "default")
+    assert await said(world, "data", "WaitForPodScheduled") == "waiting for pod db to be scheduled"
+
+
 async def test_a_volume_of_the_default_class_is_made_on_the_node_of_the_pod(
     world: World, tmp_path: Path
 ) -> None:

@@ -96,3 +96,8 @@ def test_a_pod_without_constraints_keeps_apart_from_those_of_its_owner() -> None
     assert len(set(found)) == 4
     assert points(PodTopologySpread(), a_pod(), *nodes) is None
     assert points(PodTopologySpread(), a_pod(owner="y"), *nodes) is None
+
+
+def test_an_empty_selector_counts_no_pods() -> None:
+    node = a_node("n1", labels={"zone": "a"}, running=[a_pod("a"), a_pod("b")])
+    assert verdict(a_pod(**spread(labelSelector={}, minDomains=2)), node) == []
