@@ -2,7 +2,8 @@
 
 That is YAML 1.1 as Go's yaml.v2 knows it: `yes`, `on` and `y` are true, `017` and `0o17` are 15,
 `3.0` is 3; dates and sexagesimal numbers stay text. Keys become text (`1: a` is `"1": "a"`), but
-null, lists and maps cannot be keys. Of equal keys the last one counts.
+null, lists and maps cannot be keys. Of equal keys the last one counts. Empty documents, such as the
+one after a final `---`, are skipped.
 
 The parser's events are counted as they come, so that a body costs no more than its limits allow,
 whatever is in it: an alias costs as much as its target. The body is passed on in small
@@ -14,6 +15,7 @@ import binascii
 import math
 import re
 import struct
+from collections.abc import Callable
 from typing import Any
 
 import orjson
@@ -50,19 +52,30 @@ _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?", re.A
 class YamlError(ValueError):
     """Not YAML, not expressible in JSON, or beyond the limits."""
 
+    def __init__(self, message: str, brief: str = "") -> None:
+        super().__init__(message)
+        self.brief = brief or message
+        """The line and the cause, on one line."""
 
-def loads(body: bytes) -> tuple[Any, list[str]]:
+
+def loads(
+    body: bytes, scalar: Callable[[str], Any] | None = None, *, merges_override: bool = False
+) -> tuple[Any, list[str]]:
     """The value, and for each key that was in its map before, yaml.v2's text about it.
 
-    Raises YamlError.
+    `scalar` takes the place of `resolve`. With `merges_override`, a key that replaces one from a
+    merge (`<<`) is no duplicate. Raises YamlError.
     """
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(_Source(body))
     try:
-        return _Document().read(loader)
-    except yaml.YAMLError as error:
-        raise YamlError(f"error converting YAML to JSON: {error}") from None
-    except UnicodeError as error:
-        raise YamlError(f"error converting YAML to JSON: {error}") from None
+        return _Document(scalar or resolve, merges_override).read(loader)
+    except (yaml.YAMLError, UnicodeError) as error:
+        brief = str(error).partition("\n")[0]
+        if isinstance(error, yaml.MarkedYAMLError) and error.problem_mark is not None:
+            brief = f"line {error.problem_mark.line + 1}: {error.problem}"
+            if error.context_mark is not None:
+                brief += f" ({error.context} from line {error.context_mark.line + 1})"
+        raise YamlError(f"error converting YAML to JSON: {error}", brief) from None
     finally:
         loader.dispose()
 
@@ -104,7 +117,9 @@ class _List:
 class _Map:
     """A map that is being read."""
 
-    def __init__(self, event: Any) -> None:
+    def __init__(self, event: Any, merges_override: bool) -> None:
+        self._merges_override = merges_override
+        self._overridable: set[str] = set()
         self.anchor: str | None = event.anchor
         self.line = _line(event)
         self.value: dict[str, Any] = {}
@@ -122,7 +137,8 @@ class _Map:
             self._merge(value)
             return None
         key: str = self._key
-        known = key in self.value
+        known = key in self.value and key not in self._overridable
+        self._overridable.discard(key)
         self.value[key] = value
         return key if known else None
 
@@ -132,13 +148,17 @@ class _Map:
         for one in reversed(maps):
             if not isinstance(one, dict):
                 raise YamlError("map merge requires map or sequence of maps as the value")
+            if self._merges_override:
+                self._overridable |= one.keys() - self.value.keys()
             self.value.update(one)
 
 
 class _Document:
     """Builds the value of one document out of events."""
 
-    def __init__(self) -> None:
+    def __init__(self, scalar: Callable[[str], Any], merges_override: bool) -> None:
+        self._resolve = scalar
+        self._merges_override = merges_override
         self._open: list[_List | _Map] = []
         self._anchors: dict[str, tuple[Any, tuple[int, int]]] = {}
         """The target of an alias, and its cost: values and characters."""
@@ -150,8 +170,15 @@ class _Document:
     def read(self, loader: Any) -> tuple[Any, list[str]]:
         """Take the events of a parser."""
         root: Any = None
-        documents = 0
+        complete = False
         while (event := loader.get_event()) is not None:
+            if not self._open and isinstance(event, yaml.NodeEvent):
+                if isinstance(event, yaml.ScalarEvent) and event.implicit[0] and not event.value:
+                    continue
+                if complete:
+                    second = f"line {_line(event) + 1}: there is more than one document"
+                    raise YamlError("the body holds more than one YAML document", second)
+                complete = True
             match event:
                 case yaml.ScalarEvent():
                     value, line = self._scalar(event), _line(event)
@@ -162,11 +189,6 @@ class _Document:
                     value, line = self._end()
                 case yaml.AliasEvent():
                     value, line = self._alias(event.anchor or ""), _line(event)
-                case yaml.DocumentStartEvent():
-                    documents += 1
-                    if documents > 1:
-                        raise YamlError("the body holds more than one YAML document")
-                    continue
                 case _:
                     continue
             root = self._place(value, line)
@@ -194,7 +216,8 @@ class _Document:
             raise YamlError(f"nested more than {MAX_DEPTH} levels deep")
         if self._wants_key:
             raise YamlError("a list or a map cannot be the key of a map")
-        opened = (_Map if isinstance(event, yaml.MappingStartEvent) else _List)(event)
+        is_map = isinstance(event, yaml.MappingStartEvent)
+        opened = _Map(event, self._merges_override) if is_map else _List(event)
         opened.before = (self._values, self._text)
         self._open.append(opened)
         self._spend(1, 0)
@@ -217,7 +240,7 @@ class _Document:
         elif text == "<<" and self._wants_key:
             return _MERGE
         else:
-            value = resolve(text)
+            value = self._resolve(text)
         if event.anchor is not None:
             self._anchors[event.anchor] = value, (1, len(text))
         return value

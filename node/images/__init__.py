@@ -6,5 +6,6 @@ pulling       from a name to an image in the store; `unfinished_pulls`: what let
 registry      the client of the OCI distribution API; `registry_http`: its requests
 layers        a layer's archive -> a folder that overlayfs understands; `overlay` reads such folders
 image_store   names -> images, and what belongs to them on disk
+mapped_images what `podling image map` says of a name                        (pure)
 archives      `docker save` archives and OCI layouts, in and out
 """

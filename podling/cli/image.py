@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import shlex
 import shutil
 import subprocess
@@ -22,6 +23,7 @@ from podling.node.images import archives, layers, references
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
+from podling.node.images.mapped_images import MappedImage
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference, Reference
 from podling.node.images.registry import RegistryError
@@ -109,17 +111,75 @@ def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
     raise SystemExit(done.returncode)
 
 
-@image.command("map", context_settings={"ignore_unknown_options": True})
+class _MapCommand(click.Command):
+    """Leaves --user and --path to COMMAND once that has begun, also where `--` is left out."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        options, at, words = ("--user", "--path", "--dir"), 0, 0
+        while at < len(args) and args[at] != "--":
+            if words > 1 and args[at].partition("=")[0] in options[:2]:
+                args = [*args[:at], "--", *args[at:]]
+                break
+            words += not args[at].startswith("-")
+            at += 2 if args[at] in options else 1
+        return super().parse_args(ctx, args)
+
+
+@image.command("map", cls=_MapCommand, context_settings={"ignore_unknown_options": True})
 @directory
 @click.argument("name")
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
+@click.option(
+    "--user",
+    default="",
+    metavar="UID[:GID]",
+    help="Run containers as this user unless they name one, like USER in a Dockerfile.",
+)
+@click.option(
+    "--path",
+    "paths",
+    multiple=True,
+    metavar="PATH[=PROGRAM]",
+    help="Run PROGRAM (default: COMMAND) where a manifest, probe or exec names PATH. Repeatable.",
+)
 @click.pass_obj
-def map_image(layout: Layout, name: str, command: tuple[str, ...]) -> None:
-    """Let NAME stand for COMMAND of this machine: map web:1 -- python3 -m http.server."""
+def map_image(
+    layout: Layout, name: str, command: tuple[str, ...], user: str = "", paths: tuple[str, ...] = ()
+) -> None:
+    """Let image NAME stand for COMMAND of this machine.
+
+    \b
+    podling image map web:1 -- python3 -m http.server
+    podling image map controller --user 65532 --path /manager -- bin/manager
+    """
+    command = (_located(command[0]), *command[1:])
+    programs = {
+        path: (_located(program),) if equals else command
+        for path, equals, program in (each.partition("=") for each in paths)
+    }
+    try:
+        mapped = MappedImage(command, user, programs)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
     with _reported():
-        ImageTable(layout).add(name, command)
-    click.echo(f"{name} runs: {shlex.join(command)}")
+        ImageTable(layout).add(name, mapped)
+        shadowed = ImageStore(layout.image_store).find(name)
+    click.echo(f"{name} runs: {_describe(mapped)}")
+    if shadowed:
+        remedy = f"podling image remove {name}"
+        click.echo(f"warning: a stored image of that name comes first; see: {remedy}", err=True)
     _say_where(layout)
+
+
+def _located(program: str) -> str:
+    """A container has another working directory, so `bin/manager` of this one becomes absolute."""
+    return os.path.abspath(program) if "/" in program and os.path.isfile(program) else program
+
+
+def _describe(mapped: MappedImage) -> str:
+    notes = [f"user {mapped.user}"] if mapped.user else []
+    notes += [f"{path} is {shlex.join(command)}" for path, command in mapped.paths.items()]
+    return shlex.join(mapped) + (f" ({'; '.join(notes)})" if notes else "")
 
 
 @image.command()
@@ -151,7 +211,7 @@ def list_images(layout: Layout) -> None:
              f"{found.size / 1e6:.1f} MB")
             for found in ImageStore(layout.image_store).images()
         ]  # fmt: skip
-        rows += [(name, shlex.join(command), "") for name, command in ImageTable(layout).items()]
+        rows += [(name, _describe(mapped), "") for name, mapped in ImageTable(layout).items()]
     for row in rows:
         click.echo("\t".join(row).rstrip())
     _say_where(layout)

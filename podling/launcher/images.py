@@ -5,16 +5,31 @@
 
 A mapped image is never pulled: it is a name, with or without a tag, for a command and its
 arguments. A container's own `command` replaces it, as it replaces an image's ENTRYPOINT.
+
+That is version 1, which is written as long as it suffices. Version 2 has users and paths:
+
+    version: 2
+    images:
+      controller:
+        command: [/src/operator/bin/manager]
+        user: "65532:65532"
+        paths: {/manager: [/src/operator/bin/manager]}
 """
 
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 import yaml
+from msgspec import Struct
 
+from podling.kube.encoding import config_fields, config_files
 from podling.launcher.errors import LauncherError
 from podling.launcher.layout import Layout
 from podling.launcher.private_files import locked, write_private
+from podling.node.images.mapped_images import MappedImage
+
+VERSION = 2
 
 Stamp = tuple[int, int]
 """Inode and modification time: both change when the file is replaced."""
@@ -24,7 +39,7 @@ class ImageError(LauncherError):
     """The table cannot be read, or has no such image."""
 
 
-class ImageTable(Mapping[str, Sequence[str]]):
+class ImageTable(Mapping[str, MappedImage]):
     """The table of one cluster, read again whenever the file has changed.
 
     Looking into it raises ImageError while the file is damaged.
@@ -34,9 +49,9 @@ class ImageTable(Mapping[str, Sequence[str]]):
         self._layout = layout
         self._path = layout.images
         self._stamp: Stamp | None = None
-        self._images: dict[str, tuple[str, ...]] = {}
+        self._images: dict[str, MappedImage] = {}
 
-    def __getitem__(self, name: str) -> Sequence[str]:
+    def __getitem__(self, name: str) -> MappedImage:
         return self._current()[name]
 
     def __iter__(self) -> Iterator[str]:
@@ -48,7 +63,7 @@ class ImageTable(Mapping[str, Sequence[str]]):
     def add(self, name: str, command: Sequence[str]) -> None:
         """Add an image, or replace the one of that name; makes the cluster's folder if need be."""
         with self._changing() as images:
-            images[name] = tuple(command)
+            images[name] = command if isinstance(command, MappedImage) else MappedImage(command)
 
     def remove(self, name: str) -> None:
         """Raises ImageError if there is none of that name."""
@@ -58,7 +73,7 @@ class ImageTable(Mapping[str, Sequence[str]]):
             images.pop(name, None)
 
     @contextlib.contextmanager
-    def _changing(self) -> Iterator[dict[str, Sequence[str]]]:
+    def _changing(self) -> Iterator[dict[str, MappedImage]]:
         """The table as it is now, to be changed; written when the block ends."""
         self._layout.create()
         with locked(self._layout.busy("images")):
@@ -67,7 +82,7 @@ class ImageTable(Mapping[str, Sequence[str]]):
             yield images
             self._write(images)
 
-    def _current(self) -> Mapping[str, Sequence[str]]:
+    def _current(self) -> Mapping[str, MappedImage]:
         try:
             status = self._path.stat()
         except FileNotFoundError:
@@ -77,19 +92,50 @@ class ImageTable(Mapping[str, Sequence[str]]):
             self._images, self._stamp = self._read(), stamp
         return self._images
 
-    def _read(self) -> dict[str, tuple[str, ...]]:
+    def _read(self) -> dict[str, MappedImage]:
         try:
-            content = yaml.safe_load(self._path.read_text()) or {}
-            return {str(name): _words(command) for name, command in content.items()}
-        except (OSError, ValueError, yaml.YAMLError, AttributeError, TypeError) as error:
+            return _parse(config_files.parse(self._path.read_bytes(), config_files.as_typed) or {})
+        except (OSError, ValueError) as error:
             raise ImageError(f"{self._path} is damaged: {error}") from error
 
-    def _write(self, images: Mapping[str, Sequence[str]]) -> None:
-        content = {name: list(command) for name, command in sorted(images.items())}
+    def _write(self, images: Mapping[str, MappedImage]) -> None:
+        content: dict[str, object] = {name: list(image) for name, image in images.items()}
+        if any(image.user or image.paths for image in images.values()):
+            entries = {name: _entry(image) for name, image in images.items()}
+            content = {"version": VERSION, "images": entries}
         write_private(self._path, yaml.safe_dump(content), durable=True)
 
 
-def _words(command: object) -> tuple[str, ...]:
-    if not isinstance(command, list) or not command:
-        raise TypeError(f"a command is a list of words, not {command!r}")
-    return tuple(str(word) for word in command)
+def _entry(image: MappedImage) -> dict[str, object]:
+    paths = {path: list(command) for path, command in image.paths.items()}
+    entry = {"command": list(image), "user": image.user, "paths": paths}
+    return {key: value for key, value in entry.items() if value}
+
+
+class _Entry(Struct, forbid_unknown_fields=True):
+    command: list[str]
+    user: str = ""
+    paths: dict[str, list[str]] = {}
+
+
+def _parse(content: Any) -> dict[str, MappedImage]:
+    """Raises ValueError, which names the key."""
+    entries = config_fields.convert(content, dict[str, Any])
+    # In version 1, `version` is the name of an image like any other.
+    if isinstance(entries.get("version", []), list):
+        entries = {name: {"command": command} for name, command in entries.items()}
+    elif str(entries["version"]) == str(VERSION):
+        entries = config_fields.convert(entries.get("images") or {}, dict[str, Any], "images")
+    else:
+        raise ValueError(f"it has version {entries['version']}, and this Podling knows {VERSION}")
+    return {name: _image(name, entry) for name, entry in entries.items()}
+
+
+def _image(name: str, fields: Any) -> MappedImage:
+    entry = config_fields.convert(fields, _Entry, name)
+    if not entry.command:
+        raise ValueError(f"{name}: the command is empty")
+    try:
+        return MappedImage(entry.command, entry.user, entry.paths)
+    except ValueError as error:
+        raise ValueError(f"{name}: {error}") from None

@@ -24,11 +24,12 @@ from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
+from podling.node.images.mapped_images import substitute
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference
 from podling.node.images.registry import ImageNotFound, RegistryError, RegistryUnreachable
 from podling.node.isolation_levels import PROCESS
-from podling.node.runtime.cri import container_process
+from podling.node.runtime.cri import container_process, mapped_containers
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.images import ImageTable, NoCommand
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
@@ -76,6 +77,11 @@ class ContainerImages:
     def substitution(self, name: str) -> str:
         """Why an image could not be pulled, so that it runs on the node's files; mostly empty."""
         return self._substitutes.get(name, (0.0, ""))[1]
+
+    def user(self, name: str) -> int:
+        """Who a container on the node's files runs as, unless it names a user."""
+        uid = self._programs.mapped(name).uid
+        return os.getuid() if uid is None else uid
 
     def stand_in(self, name: str) -> str:
         """The path of the node's program for an official image; empty if there is none."""
@@ -148,7 +154,9 @@ class ContainerImages:
             record.argv = self._programs.argv(
                 name, command, args, container_process.variables(config)
             )
-            if official := self._programs.official(name):
+            if self._programs.mapped(name):
+                self._apply_mapped(record, sandbox, directory)
+            elif official := self._programs.official(name):
                 stand_in = StandIn(official, config, directory, self._search_path)
                 if sandbox.isolated:
                     stand_in.mount()
@@ -166,6 +174,18 @@ class ContainerImages:
         ]
         for image in filter(None, map(self.find, filter(None, names))):
             self._store.hold(image, path)
+
+    def _apply_mapped(self, record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> None:
+        config, name = record.config, record.config.image.image
+        # Without root, only a user namespace can show another user.
+        if os.getuid() == 0 or sandbox.isolated:
+            mapped_containers.set_user(self._programs.mapped(name), config)
+        paths = self._programs.paths(name, container_process.variables(config))
+        record.program_paths = (
+            mapped_containers.mount_paths(paths, config, folder) if sandbox.isolated else paths
+        )
+        if config.command:
+            record.argv = substitute(record.argv, record.program_paths)
 
     def _has_roots(self, level: str) -> bool:
         return level != PROCESS and self._own_roots()

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import PurePath
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.images.mapped_images import substitute
 from podling.node.runtime.cri import isolation, linux_capabilities
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
@@ -67,7 +68,7 @@ def exec_spec(
     terminal = isinstance(request, cri.ExecRequest) and request.tty
     own = environment_of(record, sandbox, folder, environment)
     return ExecSpec(
-        argv=tuple(map(Relocation.of(own).apply, request.cmd)),
+        argv=substitute([*map(Relocation.of(own).apply, request.cmd)], record.program_paths),
         env={**TERMINAL, **own} if terminal else own,
         cwd=working_folder(record, sandbox, folder),
         timeout=0.0 if isinstance(request, cri.ExecRequest) else float(request.timeout),

@@ -1,7 +1,6 @@
 """CRI's ImageService."""
 
 import asyncio
-import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -87,7 +86,7 @@ class ImageCalls:
             repo_tags=[name if tagged else f"{name}:latest"],
             size=1,
             pinned=True,
-            uid=cri.Int64Value(value=os.getuid()),
+            uid=cri.Int64Value(value=self._images.user(name)),
             spec=cri.ImageSpec(
                 image=name, annotations={key: text for key, text in notes.items() if text}
             ),

@@ -18,6 +18,7 @@ import re
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
+from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime.official_images.catalogue import IMAGES, OfficialImage
 
 _VARIABLE = re.compile(r"\$(?:\$|\(([^()]*)\))")
@@ -47,11 +48,19 @@ class ImageTable:
         """
         self._configured = configured
 
-    def mapped(self, image: str) -> Sequence[str]:
+    def mapped(self, image: str) -> MappedImage:
         """The command that the configuration has for it; empty if none."""
-        return next(
+        found = next(
             (self._configured[name] for name in _spellings(image) if name in self._configured), ()
         )
+        return found if isinstance(found, MappedImage) else MappedImage(found)
+
+    def paths(self, image: str, variables: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
+        """The commands that the image's program paths stand for, filled with `variables`."""
+        return {
+            path: tuple(_filled(word, variables) for word in command)
+            for path, command in self.mapped(image).paths.items()
+        }
 
     def official(self, image: str) -> OfficialImage | None:
         """None also if the configuration maps it."""

@@ -93,6 +93,7 @@ class RecordFiles:
             "image": record.image and asdict(record.image),
             "seccomp": record.seccomp,
             "image_volumes": record.image_volumes,
+            "program_paths": record.program_paths,
         }
         write_json(self.record_path(record.sandbox_id, record.id), values)
 
@@ -156,6 +157,7 @@ def _container(path: Path, sandbox_id: str) -> ContainerRecord:
             image=_image(values.get("image")),
             seccomp=str(values.get("seccomp", "")),
             image_volumes=dict(values.get("image_volumes", {})),
+            program_paths=dict(values.get("program_paths", {})),
         )
     except (KeyError, TypeError, ValueError, DecodeError) as error:
         raise damaged(path, f"{type(error).__name__}: {error}") from None

@@ -81,3 +81,5 @@ class ContainerRecord:
     """Its compiled seccomp profile, in hexadecimal; empty: unconfined."""
     image_volumes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Mount point -> the layers of the image that is mounted there."""
+    program_paths: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """Of a mapped image: the first word of a command -> the words that replace it."""

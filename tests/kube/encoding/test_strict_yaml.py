@@ -114,3 +114,9 @@ def test_json_is_yaml(value: Any) -> None:
 def test_any_bytes_are_json_or_a_yaml_error(body: bytes) -> None:
     with contextlib.suppress(YamlError):
         orjson.dumps(strict_yaml.loads(body)[0])
+
+
+def test_empty_documents_are_skipped_and_a_second_one_is_refused() -> None:
+    assert strict_yaml.loads(b"---\n---\na: 1\n---\n# the end\n") == ({"a": 1}, [])
+    with pytest.raises(strict_yaml.YamlError, match="more than one YAML document"):
+        strict_yaml.loads(b"a: 1\n---\n''\n")

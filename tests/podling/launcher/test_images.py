@@ -7,6 +7,7 @@ import pytest
 
 from podling.launcher.images import ImageError, ImageTable
 from podling.launcher.layout import Layout
+from podling.node.images.mapped_images import MappedImage
 
 
 @pytest.fixture
@@ -48,3 +49,35 @@ def test_a_damaged_table_is_named(layout: Layout, content: str) -> None:
     with pytest.raises(ImageError, match=r"images\.yaml is damaged"):
         len(ImageTable(layout))
     assert layout.images.read_text() == content
+
+
+def test_version_1_opens_and_is_written_while_it_suffices(layout: Layout) -> None:
+    saved = Path(__file__).with_name("images_version_1.yaml").read_text()
+    layout.images.write_text(saved)
+    table = ImageTable(layout)
+    assert table["version"] == ("serve", "0755", "1e3", "n")
+    table.add("controller", MappedImage(["manager"], "7"))
+    assert (table["controller"].uid, table["version"][0]) == (7, "serve")
+    table.remove("controller")
+    assert layout.images.read_text() == saved
+
+
+def test_version_2_has_users_and_paths(layout: Layout) -> None:
+    layout.images.write_bytes(Path(__file__).with_name("images_version_2.yaml").read_bytes())
+    controller = ImageTable(layout)["controller"]
+    assert (controller.uid, controller.gid) == (65532, 10)
+    assert controller.paths == {"/manager": ("/src/bin/manager",)}
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        ("version: 3", "it has version 3"),
+        ("version: 2\nimages: {web: {command: [a], usr: 1}}", "web: unknown field `usr`"),
+        ("version: 2\nimages: {web: {command: [a], user: www}}", "web: the user must be UID"),
+    ],
+)
+def test_a_wrong_key_is_named(layout: Layout, content: str, cause: str) -> None:
+    layout.images.write_text(content)
+    with pytest.raises(ImageError, match=cause):
+        len(ImageTable(layout))

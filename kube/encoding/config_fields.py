@@ -1,0 +1,38 @@
+"""Checks what `config_files` has read against a type, and names the key that is wrong."""
+
+import re
+from typing import Any, TypeVar
+
+import msgspec
+
+from podling.kube.encoding.config_files import FileError
+
+T = TypeVar("T")
+
+_WORDS = {
+    "`bool`": "true or false",
+    "`str`": "a string",
+    "`int`": "a number",
+    "`float`": "a number",
+    "`array`": "a list",
+    "`object`": "a map",
+    "`null`": "nothing",
+}
+
+
+def convert(value: Any, type_: type[T], key: str = "") -> T:
+    """`value`, which lies at `key`, as a `type_`; a null field is absent. Raises FileError."""
+    try:
+        return msgspec.convert(_without_nulls(value), type_)
+    except msgspec.ValidationError as error:
+        cause, _, where = str(error).partition(" - at `$")
+        cause = re.sub(r"`\w+`", lambda name: _WORDS.get(name[0], name[0]), cause)
+        cause = cause.removeprefix("Object ").removeprefix("contains ")
+        path = (key + where.rstrip("`")).lstrip(".")
+        raise FileError(f"{path or 'the file'}: {cause[0].lower()}{cause[1:]}") from None
+
+
+def _without_nulls(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _without_nulls(item) for key, item in value.items() if item is not None}
+    return list(map(_without_nulls, value)) if isinstance(value, list) else value

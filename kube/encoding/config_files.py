@@ -1,0 +1,102 @@
+"""The one reader of the files that people write: YAML, JSON, and plain text.
+
+A file gives the same result however an editor saved it: in UTF-8 or UTF-16, with or without a byte
+order mark, with any line endings, as JSON indented by tabs, or with a `---` at its end. The rest is
+refused with the line and the cause, but without the line's text, which may hold a secret. Callers
+add the name of the file.
+"""
+
+import json
+import re
+from collections.abc import Callable
+from typing import Any
+
+from podling.kube.encoding import strict_json, strict_yaml
+
+#: What an unquoted YAML scalar means.
+Resolve = Callable[[str], Any]
+
+_INTEGER = re.compile(r"[-+]?(0x[0-9a-fA-F_]+|0b[01_]+|[0-9][0-9_]*)")
+
+
+class FileError(ValueError):
+    """The content cannot be used; the text says where and why."""
+
+
+def decode(content: bytes) -> str:
+    """The text, with `\\n` for line endings. Raises FileError."""
+    encoding = json.detect_encoding(content)  # by the byte order mark, or else by the zero bytes
+    try:
+        text = content.decode(encoding)
+    except UnicodeDecodeError as error:
+        line = content[: error.start].count(b"\n") + 1
+        name = encoding[:6].upper().rstrip("-")
+        raise FileError(f"line {line} is not valid {name}; save the file as UTF-8") from None
+    return re.sub(r"\r\n?", "\n", text)
+
+
+def parse(
+    content: bytes | str, resolve: Resolve = strict_yaml.resolve, *, unique: bool = False
+) -> Any:
+    """The value of a YAML or JSON file; None if it is empty. Raises FileError.
+
+    By default unquoted scalars mean what they mean to Kubernetes. Of two equal keys the last one
+    counts, as it does for kubectl, unless keys must be `unique`.
+    """
+    text = decode(content if isinstance(content, bytes) else content.encode(errors="replace"))
+    # JSON is almost YAML, but only its own parser takes tabs and escaped surrogate pairs.
+    parsers = [_parse_yaml]
+    if text.lstrip().startswith("{"):
+        parsers.insert(0 if resolve is strict_yaml.resolve else 1, _parse_json)
+    failures = {}
+    for parser in parsers:
+        try:
+            value, duplicates = parser(text.encode(), resolve)
+        except FileError as error:
+            failures[parser] = error
+            continue
+        if unique and duplicates:
+            raise FileError(duplicates[0])
+        return value
+    raise failures[_parse_json if re.match(r'\s*\{\s*"', text) else _parse_yaml]
+
+
+def as_typed(text: str) -> str:
+    """A `Resolve` for files that hold only words: `0755`, `3.10` and `off` stay as they are."""
+    return text
+
+
+def as_text(text: str) -> str | None:
+    """A `Resolve` like `as_typed`, but a key may be null."""
+    return None if strict_yaml.resolve(text) is None else text
+
+
+def without_numbers(text: str) -> str | bool | None:
+    """A `Resolve` for files that hold text and booleans; `y` and `n` are text."""
+    value = strict_yaml.resolve(text)
+    return value if value is None or (isinstance(value, bool) and len(text) > 1) else text
+
+
+def unambiguous(text: str) -> str | bool | int | None:
+    """A `Resolve` that also knows integers, as far as YAML libraries agree on them.
+
+    It is for files that PyYAML wrote, which leaves the strings `n`, `1e3` and `0o7` unquoted.
+    """
+    if _INTEGER.fullmatch(text) and isinstance(number := strict_yaml.resolve(text), int):
+        return number
+    return without_numbers(text)
+
+
+def _parse_yaml(content: bytes, resolve: Resolve) -> tuple[Any, list[str]]:
+    try:
+        return strict_yaml.loads(content, resolve, merges_override=True)
+    except strict_yaml.YamlError as error:
+        raise FileError(f"not valid YAML: {error.brief}") from None
+
+
+def _parse_json(content: bytes, resolve: Resolve) -> tuple[Any, list[str]]:
+    try:
+        return strict_json.loads(content)
+    except strict_json.JsonError as error:
+        cause = str(error).removeprefix("error decoding JSON: ")
+        raise FileError(f"not valid JSON: {cause}") from None

@@ -1,0 +1,48 @@
+"""What an image name stands for after `podling image map`. Pure."""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, Self
+
+MAX_ID: Final = 2**31 - 1
+"""The highest user or group id that Kubernetes accepts."""
+
+
+class MappedImage(tuple[str, ...]):
+    """The command of the node, with what else an image would say."""
+
+    user: str
+    """`UID` or `UID:GID`; empty: the node's user."""
+    paths: Mapping[str, tuple[str, ...]]
+    """Programs as manifests name them, such as `/manager`, and the command that each stands for."""
+
+    def __new__(
+        cls,
+        command: Iterable[str] = (),
+        user: str = "",
+        paths: Mapping[str, Sequence[str]] | None = None,
+    ) -> Self:
+        """Raises ValueError if the user or a path makes no sense."""
+        image = super().__new__(cls, command)
+        image.user = user
+        image.paths = {path: tuple(words) for path, words in (paths or {}).items()}
+        numeric = re.fullmatch("[0-9]{1,10}(:[0-9]{1,10})?", user)
+        if user and not (numeric and max(map(int, user.split(":"))) <= MAX_ID):
+            raise ValueError(f'the user must be UID or UID:GID, in numbers, not "{user}"')
+        for path, words in image.paths.items():
+            if path.rpartition("/")[2] in ("", ".", "..") or not words or not words[0]:
+                raise ValueError(f'the path "{path}" must name a file and stand for a program')
+        return image
+
+    @property
+    def uid(self) -> int | None:
+        return int(self.user.partition(":")[0]) if self.user else None
+
+    @property
+    def gid(self) -> int | None:
+        return int(self.user.partition(":")[2]) if ":" in self.user else None
+
+
+def substitute(argv: Sequence[str], paths: Mapping[str, Sequence[str]]) -> tuple[str, ...]:
+    """`argv`, with its program replaced if it is one of `paths`."""
+    return (*paths.get(argv[0], argv[:1]), *argv[1:]) if argv else ()

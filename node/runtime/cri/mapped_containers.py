@@ -1,0 +1,59 @@
+"""Gives a container the user and the program paths of its mapped image.
+
+With a mount namespace, each absolute path exists as a file, so that scripts find it too. A compiled
+program is mounted there, which also works if the container could not reach the original, such as in
+`/tmp` or `/root`. Any other command gets a shell script that runs it from its own place, where an
+interpreter finds its modules. Without a mount namespace only a command's first word is replaced.
+"""
+
+import os
+import shlex
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from podling.node.cripb import api_pb2 as cri
+from podling.node.images.mapped_images import MappedImage
+
+
+def set_user(image: MappedImage, config: cri.ContainerConfig) -> None:
+    """The container's own `runAsUser` and `runAsGroup` come first, as with any image."""
+    security = config.linux.security_context
+    if image.uid is None or security.HasField("run_as_user"):
+        return
+    security.run_as_user.value = image.uid
+    if image.gid is not None and not security.HasField("run_as_group"):
+        security.run_as_group.value = image.gid
+
+
+def mount_paths(
+    paths: Mapping[str, Sequence[str]], config: cri.ContainerConfig, directory: Path
+) -> dict[str, Sequence[str]]:
+    """Add the mounts to `config`; returns the paths that commands must still have replaced.
+
+    `directory` is for the scripts, and does not exist yet. Raises OSError.
+    """
+    volumes = [Path("/", mount.container_path) for mount in config.mounts]
+    replaced = {}
+    for number, (path, command) in enumerate(paths.items()):
+        if any(map(Path(path).is_relative_to, volumes)):
+            continue  # A volume hides what an image has at its path.
+        if not path.startswith("/"):
+            replaced[path] = command
+        elif len(command) == 1 and _is_compiled(Path(command[0])):
+            config.mounts.add(container_path=path, host_path=command[0], readonly=True)
+        elif path != command[0]:
+            replaced[path] = command
+            script = directory / str(number)
+            directory.mkdir(parents=True, exist_ok=True)
+            script.write_bytes(os.fsencode(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n'))
+            script.chmod(0o755)
+            config.mounts.add(container_path=path, host_path=str(script), readonly=True)
+    return replaced
+
+
+def _is_compiled(program: Path) -> bool:
+    """Not for a link: a virtual environment's `python` is one, and depends on where it lies."""
+    if not program.is_absolute() or program.is_symlink() or not program.is_file():
+        return False
+    with program.open("rb") as file:
+        return file.read(4) == b"\x7fELF"
