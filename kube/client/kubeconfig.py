@@ -7,20 +7,22 @@ Source: the page "Organizing Cluster Access Using kubeconfig Files".
 """
 
 import base64
-import binascii
 import os
 import ssl
 import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
-import yaml
+from msgspec import Struct, to_builtins
 
 from podling.aiokit.tls import verifying_context
 from podling.kube.client import exec_credentials
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
+from podling.kube.encoding import config_fields, config_files
+
+T = TypeVar("T")
 
 _UNKNOWN_WAYS: Final = ("auth-provider", "username", "tokenFile")
 
@@ -80,11 +82,9 @@ def parse(text: bytes, path: str | Path) -> Kubeconfig:
     """`path` is for messages, and for file names in it that are relative."""
     reader = _Reader(path)
     try:
-        return reader.read(yaml.safe_load(text))
-    except yaml.YAMLError as error:
-        raise KubeconfigError(f"kubeconfig {path} is not YAML: {error}") from error
-    except (OSError, binascii.Error) as error:
-        raise KubeconfigError(f"kubeconfig {path}: {error}") from error
+        return reader.read(config_files.parse(text, config_files.without_numbers))
+    except config_files.FileError as error:
+        raise KubeconfigError(f"kubeconfig {path}: {error}") from None
 
 
 def transport(
@@ -101,6 +101,42 @@ def transport(
     return HttpTransport(endpoints or (config.server,), config.ssl_context(), settings)
 
 
+class _Context(Struct):
+    cluster: str = ""
+    user: str = ""
+    namespace: str = ""
+
+
+class _Cluster(Struct, rename="kebab"):
+    server: str = ""
+    tls_server_name: str = ""
+    insecure_skip_tls_verify: bool = False
+    certificate_authority: str = ""
+    certificate_authority_data: str = ""
+
+
+class _Variable(Struct):
+    name: str
+    value: str = ""
+
+
+class _Exec(Struct, rename="camel"):
+    api_version: str | None = None
+    command: str = ""
+    args: list[str] = []
+    env: list[_Variable] = []
+    install_hint: str = ""
+
+
+class _User(Struct, rename="kebab"):
+    token: str = ""
+    client_certificate: str = ""
+    client_certificate_data: str = ""
+    client_key: str = ""
+    client_key_data: str = ""
+    exec: dict[str, Any] = {}
+
+
 class _Reader:
     """Reads one file; its messages name the file and the entry."""
 
@@ -110,51 +146,59 @@ class _Reader:
     def read(self, document: Any) -> Kubeconfig:
         if not isinstance(document, Mapping) or document.get("kind", "Config") != "Config":
             raise self._error("is not a kubeconfig")
-        name = document.get("current-context") or ""
+        name = config_fields.convert(document.get("current-context") or "", str, "current-context")
         if not name:
             raise self._error("has no current-context")
-        context = self._entry(document, "context", name)
-        cluster = self._entry(document, "cluster", context.get("cluster"))
-        user_name = context.get("user") or ""
-        user = self._entry(document, "user", user_name) if user_name else {}
-        if not cluster.get("server"):
-            raise self._error(f"cluster {context['cluster']!r} has no server")
-        if unknown := [way for way in _UNKNOWN_WAYS if user.get(way)]:
-            raise self._error(f"user {user_name!r}: {unknown[0]} is not supported here")
-        fetched = self._fetch(user_name, user["exec"]) if user.get("exec") else {}
+        context = self._entry(document, "context", name, _Context)
+        cluster = self._entry(document, "cluster", context.cluster, _Cluster)
+        user = self._entry(document, "user", context.user, _User) if context.user else _User()
+        if not cluster.server:
+            raise self._error(f"cluster {context.cluster!r} has no server")
+        fetched = self._fetch(context.user, user.exec) if user.exec else {}
         return Kubeconfig(
-            server=str(cluster["server"]).rstrip("/"),
-            namespace=context.get("namespace") or "default",
-            user=user_name,
+            server=cluster.server.rstrip("/"),
+            namespace=context.namespace or "default",
+            user=context.user,
             ca=self._data(cluster, "certificate-authority"),
-            server_name=cluster.get("tls-server-name") or "",
-            insecure=bool(cluster.get("insecure-skip-tls-verify")),
+            server_name=cluster.tls_server_name,
+            insecure=cluster.insecure_skip_tls_verify,
             certificate=self._data(user, "client-certificate")
             or fetched.get("clientCertificateData", "").encode(),
             key=self._data(user, "client-key") or fetched.get("clientKeyData", "").encode(),
-            token=user.get("token") or fetched.get("token", ""),
+            token=user.token or fetched.get("token", ""),
         )
 
     def _fetch(self, user: str, config: Mapping[str, Any]) -> Mapping[str, str]:
+        checked = config_fields.convert(config, _Exec, f"user {user!r}: exec")
         try:
-            return exec_credentials.fetch(config, Path(self._path).parent)
+            return exec_credentials.fetch(to_builtins(checked), Path(self._path).parent)
         except exec_credentials.ExecError as error:
             raise self._error(f"user {user!r}: {error}") from None
 
-    def _entry(self, document: Mapping[str, Any], noun: str, name: Any) -> Mapping[str, Any]:
-        for item in document.get(f"{noun}s") or ():
+    def _entry(self, document: Mapping[str, Any], noun: str, name: str, type_: type[T]) -> T:
+        key = f"{noun}s"
+        items = config_fields.convert(document.get(key) or [], list[dict[str, Any]], key)
+        for number, item in enumerate(items):
             if item.get("name") == name:
-                entry: Mapping[str, Any] = item.get(noun) or {}
+                fields = item.get(noun, {})
+                entry = config_fields.convert(fields, type_, f"{key}[{number}].{noun}")
+                if unknown := [way for way in _UNKNOWN_WAYS if noun == "user" and fields.get(way)]:
+                    raise self._error(f"user {name!r}: {unknown[0]} is not supported here")
                 return entry
         raise self._error(f"has no {noun} {name!r}")
 
-    def _data(self, entry: Mapping[str, Any], name: str) -> bytes:
-        """`name-data` in base 64, or else the file `name`."""
-        if data := entry.get(f"{name}-data"):
-            return base64.b64decode(data, validate=True)
-        if file := entry.get(name):
-            return (Path(self._path).parent / str(file)).read_bytes()
-        return b""
+    def _data(self, entry: _Cluster | _User, key: str) -> bytes:
+        """`key-data` in base 64, which may be wrapped, or else the file `key`."""
+        name = key.replace("-", "_")
+        data, file = getattr(entry, f"{name}_data"), getattr(entry, name)
+        try:
+            if data or not file:
+                return base64.b64decode("".join(data.split()), validate=True)
+            content: bytes = (Path(self._path).parent / file).read_bytes()
+        except (OSError, ValueError) as error:
+            cause = f"{key}-data: not valid base 64" if data else f"{key}: {error}"
+            raise config_files.FileError(cause) from None
+        return content
 
     def _error(self, text: str) -> KubeconfigError:
         return KubeconfigError(f"kubeconfig {self._path} {text}")

@@ -1,52 +1,28 @@
 """`podling kubelet`: the kubelet alone, on any CRI runtime, with upstream's flags."""
 
+import fnmatch
 import importlib
 import os
+import re
 import sys
 from pathlib import Path
 from typing import Any
 
 import click
-import yaml
+from click.core import ParameterSource
 
 from podling.aiokit import durations
 from podling.cli.options import directory
+from podling.kube.encoding.config_files import FileError
 from podling.kube.objects import quantity
 from podling.launcher.errors import LauncherError
+from podling.launcher.kubelet import configuration_file
+from podling.launcher.kubelet.configuration_file import FIELDS
 from podling.launcher.layout import Layout
 
 PROCESS = "podling.launcher.kubelet.kubelet_process"
-FIELDS = {
-    "allowedUnsafeSysctls": "allowed_unsafe_sysctls",
-    "cgroupDriver": "cgroup_driver",
-    "clusterDNS": "cluster_dns",
-    "clusterDomain": "cluster_domain",
-    "containerLogMaxFiles": "container_log_max_files",
-    "containerLogMaxSize": "container_log_max_size",
-    "containerLogMonitorInterval": "container_log_monitor_interval",
-    "containerRuntimeEndpoint": "container_runtime_endpoint",
-    "evictionHard": "eviction_hard",
-    "evictionMaxPodGracePeriod": "eviction_max_pod_grace_period",
-    "evictionMinimumReclaim": "eviction_minimum_reclaim",
-    "evictionPressureTransitionPeriod": "eviction_pressure_transition_period",
-    "evictionSoft": "eviction_soft",
-    "evictionSoftGracePeriod": "eviction_soft_grace_period",
-    "imageGCHighThresholdPercent": "image_gc_high_threshold",
-    "imageGCLowThresholdPercent": "image_gc_low_threshold",
-    "imageMaximumGCAge": "image_maximum_gc_age",
-    "imageMinimumGCAge": "minimum_image_ttl_duration",
-    "maxPods": "max_pods",
-    "podPidsLimit": "pod_max_pids",
-    "port": "port",
-    "providerID": "provider_id",
-    "resolvConf": "resolv_conf",
-    "shutdownGracePeriod": "shutdown_grace_period",
-    "shutdownGracePeriodCriticalPods": "shutdown_grace_period_critical_pods",
-    "staticPodPath": "pod_manifest_path",
-    "tlsCertFile": "tls_cert_file",
-    "tlsPrivateKeyFile": "tls_private_key_file",
-}
-"""The fields of a KubeletConfiguration that are applied, each with its flag."""
+CONFIG = "podling.kubelet.config"
+"""The key in `context.meta` of the path of --config."""
 
 FILE = click.Path(exists=True, dir_okay=False, resolve_path=True, path_type=Path)
 DIRECTORY = click.Path(file_okay=False, resolve_path=True, path_type=Path)
@@ -68,23 +44,36 @@ def _read_config(context: click.Context, _: click.Parameter, path: Path | None) 
     if path is None:
         return
     try:
-        fields = yaml.safe_load(path.read_bytes())
-    except yaml.YAMLError as error:
-        raise click.BadParameter(str(error)) from None
-    if not isinstance(fields, dict) or fields.get("kind") != "KubeletConfiguration":
-        raise click.BadParameter(f"{path} is not a KubeletConfiguration")
-    if others := [str(name) for name in fields if name not in (*FIELDS, "apiVersion", "kind")]:
+        context.default_map, others = configuration_file.read(path)
+    except (FileError, OSError) as error:
+        raise click.BadParameter(f"{path}: {error}") from None
+    if others:
         click.echo(f"Warning: {path}: fields that are not applied: {', '.join(others)}", err=True)
-    context.default_map = {FIELDS[name]: _as_flag(fields[name]) for name in FIELDS.keys() & fields}
+    context.meta[CONFIG] = path
 
 
-def _as_flag(value: object) -> str:
-    if isinstance(value, dict):
-        value = [f"{key}={entry}" for key, entry in value.items()]
-    return ",".join(map(str, value)) if isinstance(value, list) else str(value)
+def _with_origin(context: click.Context, message: str) -> str:
+    """Add the file and the fields if the flags that a message names were not typed."""
+    named = [flag.replace("-", "_") for flag in re.findall(r"--([a-z][a-z-]*\*?)", message)]
+    fields = [
+        field
+        for field, flag in FIELDS.items()
+        if flag in (context.default_map or ())
+        and context.get_parameter_source(flag) is not ParameterSource.COMMANDLINE
+        and any(fnmatch.fnmatchcase(flag, each) for each in named)
+    ]
+    return f"{message} (from {', '.join(fields)} in {context.meta[CONFIG]})" if fields else message
 
 
-@click.command(context_settings={"show_default": True})
+class _KubeletCommand(click.Command):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(ctx, args)
+        except click.BadParameter as error:
+            raise click.UsageError(_with_origin(ctx, error.format_message()), ctx) from None
+
+
+@click.command(cls=_KubeletCommand, context_settings={"show_default": True})
 @directory
 @click.option(
     "--config",
@@ -144,4 +133,4 @@ def kubelet(layout: Layout, /, **flags: Any) -> None:
     try:
         sys.exit(importlib.import_module(PROCESS).run(layout, flags))
     except LauncherError as error:
-        raise click.ClickException(str(error)) from None
+        raise click.ClickException(_with_origin(click.get_current_context(), str(error))) from None

@@ -5,22 +5,27 @@ are chosen then and kept, so that kubeconfigs and bookmarks stay good over resta
 """
 
 import dataclasses
+import difflib
 import ipaddress
-from collections.abc import Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import yaml
 
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
+from podling.kube.encoding import config_files
 from podling.kube.objects import names
 from podling.launcher.errors import LauncherError
 from podling.launcher.private_files import write_private
 from podling.launcher.timings import PROFILES
 from podling.node.images.registry_settings import RegistrySettings
+
+if TYPE_CHECKING:
+    from _typeshed import DataclassInstance
 
 VERSION = 1
 SHIM_SUFFIX = "-shim"
@@ -34,9 +39,8 @@ AGENT = "machine"
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be parted into services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
-LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-"""Every process reads the file when it starts; the one in C is ten times as quick."""
 REMEDY = "restore it, or start over with: podling down --purge"
+"""For a file that is lost. One that has a mistake is to be corrected."""
 
 
 class ClusterFileError(LauncherError):
@@ -224,6 +228,17 @@ def member_of(process: str) -> str:
 
 
 Entry = TypeVar("Entry", ReplicaEntry, NodeEntry)
+Part = TypeVar("Part", bound="DataclassInstance")
+
+_PARSERS: dict[str, Callable[[str], object]] = {
+    **dict.fromkeys(("address", "api_address", "dns_address"), ipaddress.ip_address),
+    "network": ipaddress.ip_network,
+    "controllers": selection.enabled,
+    "registry_mirror": lambda text: RegistrySettings.parse(text, ""),
+    "insecure_registry": lambda text: RegistrySettings.parse("", text),
+    "static_tokens": token_file.parse,
+}
+"""What raises ValueError for a wrong value of each key."""
 
 
 def _named(entries: tuple[Entry, ...], name: str) -> Entry:
@@ -237,53 +252,87 @@ def _named(entries: tuple[Entry, ...], name: str) -> Entry:
 def load(path: Path) -> Cluster:
     """Read the file; raises ClusterFileError."""
     try:
-        return parse(path.read_text(), str(path))
+        return parse(path.read_bytes(), str(path))
     except FileNotFoundError:
         raise ClusterFileError(
             f"no cluster in {path.parent} (there is no {path.name}); make one with: podling up"
         ) from None
-    except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
-        raise ClusterFileError(f"cannot read {path}: {error}; {REMEDY}") from error
+    except OSError as error:
+        raise ClusterFileError(f"cannot read {path}: {error.strerror}") from error
 
 
-def parse(text: str, path: str, *, ignore_unknown: bool = False) -> Cluster:
-    """The content of the file at `path`; raises ClusterFileError or YAMLError.
+def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Cluster:
+    """The content of the file at `path`; raises ClusterFileError.
 
     `ignore_unknown` is for the file of another machine, which may run the next release.
     """
-    content = yaml.load(text, Loader=LOADER)
     try:
-        version = content["version"]
+        content = config_files.parse(text, config_files.unambiguous)
+        if not isinstance(content, dict):
+            raise ValueError("it is empty" if content is None else "it is not a map")
+        version = content.get("version")
+        if type(version) is not int:
+            raise ValueError("version must be a number, without quotes")
         if version != VERSION:
             raise ClusterFileError(
                 f"{path} has version {version}, this Podling knows {VERSION}: use a matching one"
             )
         if ignore_unknown:
             content = {key: content[key] for key in content.keys() & Cluster.__dataclass_fields__}
-        cluster = Cluster(
-            **{
-                **content,
-                "replicas": tuple(ReplicaEntry(**entry) for entry in content["replicas"]),
-                "nodes": tuple(NodeEntry(**entry) for entry in content["nodes"]),
-                "machine": MachineEntry(**content["machine"]) if content.get("machine") else None,
-                "oidc": _oidc(**content["oidc"]) if content.get("oidc") else NO_OIDC,
-            }
-        )
+        cluster = _cluster(content)
         _check(cluster)
-    except (KeyError, TypeError, ValueError) as error:
-        raise ClusterFileError(f"{path} is damaged ({error}); {REMEDY}") from error
+    except ValueError as error:
+        remedy = "correct it, or restore it from a copy"
+        raise ClusterFileError(f"{path} is damaged ({error}); {remedy}") from error
     return cluster
 
 
-def _oidc(signing_algs: Sequence[str], **others: Any) -> OidcConfig:
-    return OidcConfig(signing_algs=tuple(signing_algs), **others)
+def _cluster(content: dict[str, Any]) -> Cluster:
+    """Raises ValueError, which names the key."""
+    parts: dict[str, Any] = {"machine": None, "oidc": NO_OIDC}
+    for key, entry_type in ("replicas", ReplicaEntry), ("nodes", NodeEntry):
+        if not isinstance(content.get(key), list):
+            raise ValueError(f"{key} must be a list")
+        entries = enumerate(content[key])
+        parts[key] = tuple(_build(entry_type, each, f"{key}[{at}].") for at, each in entries)
+    if content.get("machine"):
+        parts["machine"] = _build(MachineEntry, content["machine"], "machine.")
+    if content.get("oidc"):
+        oidc = _build(OidcConfig, content["oidc"], "oidc.")
+        algorithms: object = oidc.signing_algs
+        if not isinstance(algorithms, list | tuple) or not isinstance(oidc.required_claims, dict):
+            raise ValueError("oidc.signing_algs must be a list, and oidc.required_claims a map")
+        parts["oidc"] = dataclasses.replace(oidc, signing_algs=tuple(algorithms))
+    return _build(Cluster, content | parts, "")
+
+
+def _build(part: type[Part], content: Any, prefix: str) -> Part:
+    """`prefix` is the way to its keys, such as `nodes[0].`."""
+    if not isinstance(content, dict):
+        raise ValueError(f"{prefix.rstrip('.')} must be a map")
+    fields = {field.name: field for field in dataclasses.fields(part)}
+    for key, value in content.items():
+        if key not in fields:
+            hint = "".join(f"; is it {each}?" for each in difflib.get_close_matches(key, fields, 1))
+            raise ValueError(f"unknown key {prefix}{key}{hint}")
+        wanted = fields[key].type
+        wrong_type = wanted in (int, str, bool) and type(value) is not wanted
+        if wrong_type or (key.endswith("port") and not 0 < value <= PORT_MAX):
+            raise ValueError(f"{prefix}{key} cannot be {value!r}")
+        if key in _PARSERS:
+            try:
+                _PARSERS[key](value)
+            except ValueError as error:
+                raise ValueError(f"{prefix}{key}: {error}") from None
+    for key, field in fields.items():
+        if key not in content and field.default is field.default_factory:  # Both are MISSING.
+            raise ValueError(f"{prefix}{key} is missing")
+    return part(**content)
 
 
 def _check(cluster: Cluster) -> None:
     """Raises ValueError: processes would die of it one by one, and less clearly."""
     entries: list[ReplicaEntry | NodeEntry] = [*cluster.replicas, *cluster.nodes]
-    for part in (cluster, *entries, *([cluster.machine] if cluster.machine else [])):
-        _check_fields(part)
     known = [entry.name for entry in entries]
     for name in known:
         # Names become names of files, too.
@@ -293,26 +342,12 @@ def _check(cluster: Cluster) -> None:
         raise ValueError("there is no replica")
     if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
         raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
-    selection.enabled(cluster.controllers)
-    RegistrySettings.parse(cluster.registry_mirror, cluster.insecure_registry)
-    token_file.parse(cluster.static_tokens)
     if cluster.max_pods < 1:
         raise ValueError(f"max_pods cannot be {cluster.max_pods}")
     if cluster.timings not in PROFILES:
         raise ValueError(f"timings {cluster.timings!r} are none of {', '.join(sorted(PROFILES))}")
     if ipaddress.ip_network(cluster.network).prefixlen > NETWORK_PREFIX_MAX:
         raise ValueError(f"network {cluster.network} is too small")
-
-
-def _check_fields(part: Cluster | MachineEntry | ReplicaEntry | NodeEntry) -> None:
-    for field in dataclasses.fields(part):
-        value = getattr(part, field.name)
-        if field.type in (int, str, bool) and type(value) is not field.type:
-            raise ValueError(f"{field.name} cannot be {value!r}")
-        if field.name.endswith("port") and not 0 < value <= PORT_MAX:
-            raise ValueError(f"{field.name} cannot be {value!r}")
-        if field.name.endswith("address"):
-            ipaddress.ip_address(value)
 
 
 def save(cluster: Cluster, path: Path) -> None:

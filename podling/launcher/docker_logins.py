@@ -6,6 +6,9 @@ import subprocess
 from pathlib import Path
 from typing import Any, Final
 
+from msgspec import Struct
+
+from podling.kube.encoding import config_fields, config_files
 from podling.launcher.errors import LauncherError
 from podling.node.images import logins
 from podling.node.images.logins import Credentials
@@ -21,26 +24,31 @@ class LoginError(LauncherError):
     """The configuration cannot be read, or its credential helper fails."""
 
 
+class _Config(Struct, rename="camel"):
+    auths: dict[str, dict[str, Any]] = {}
+    creds_store: str = ""
+    cred_helpers: dict[str, str] = {}
+
+
 def find(image: Reference) -> list[Credentials]:
     """The credentials to try for an image, in order. Raises LoginError."""
     path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     config = _read(path)
     server = HUB if image.registry == DEFAULT_REGISTRY else image.registry
-    helpers = config.get("credHelpers") or {}
-    helper = helpers.get(server) or helpers.get(image.registry) or config.get("credsStore")
+    helpers = config.cred_helpers
+    helper = helpers.get(server) or helpers.get(image.registry) or config.creds_store
     found = [_ask(f"docker-credential-{helper}", server)] if helper else []
-    found += logins.credentials(config.get("auths"), image)
+    found += logins.credentials(config.auths, image)
     return [each for each in found if each != Credentials()]
 
 
-def _read(path: Path) -> dict[str, Any]:
+def _read(path: Path) -> _Config:
     try:
-        config: dict[str, Any] = json.loads(path.read_bytes())
+        return config_fields.convert(config_files.parse(path.read_bytes()) or {}, _Config)
     except FileNotFoundError:
-        return {}
-    except (OSError, ValueError) as error:
+        return _Config()
+    except (OSError, config_files.FileError) as error:
         raise LoginError(f"{path}: {error}") from None
-    return config
 
 
 def _ask(program: str, server: str) -> Credentials:

@@ -9,6 +9,7 @@ from typing import Any, Self
 
 import yaml
 
+from podling.kube.encoding import config_files, yaml_writer
 from podling.launcher.private_files import write_private
 
 CLUSTER = "podling"
@@ -60,16 +61,16 @@ def write(path: Path, server: str, access: Access) -> None:
 def update(path: Path, access: Access) -> bool:
     """Put `access` into what `write` made, and keep all else. False: it is missing or damaged."""
     try:
-        found = yaml.safe_load(path.read_bytes())
+        found = config_files.parse(path.read_bytes())
         if found["kind"] != "Config":
             return False
         wanted = copy.deepcopy(found)
         _replace(wanted, "cluster", CLUSTER, access.cluster)
         _replace(wanted, "user", USER, access.user)
-    except (OSError, yaml.YAMLError, LookupError, TypeError, AttributeError):
+    except (OSError, config_files.FileError, LookupError, TypeError, AttributeError):
         return False
     if wanted != found:
-        write_private(path, yaml.safe_dump(wanted))
+        write_private(path, yaml_writer.dumps(wanted))
     return True
 
 

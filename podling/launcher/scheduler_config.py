@@ -4,6 +4,7 @@ import importlib
 from collections.abc import Callable
 from pathlib import Path
 
+from podling.kube.encoding import config_files
 from podling.launcher.errors import LauncherError
 
 LOADING = "podling.controlplane.scheduler.configuration.loading"
@@ -13,7 +14,7 @@ LOADING = "podling.controlplane.scheduler.configuration.loading"
 def read(path: Path, say: Callable[[str], None]) -> str:
     """The text of a valid KubeSchedulerConfiguration; `say` gets warnings. Raises LauncherError."""
     try:
-        text = path.read_text(encoding="utf-8")
+        text = config_files.decode(path.read_bytes())
         config = importlib.import_module(LOADING).load(text)
     except OSError as error:
         raise LauncherError(f"cannot read {path}: {error.strerror}") from None

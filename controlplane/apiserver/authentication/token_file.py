@@ -10,6 +10,7 @@ import io
 from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
 
 COLUMNS_MIN = 3
+_HEADERS = [["token", name] for name in ("user", "name", "username", "user name", "user_name")]
 
 
 def parse(text: str) -> dict[str, User]:
@@ -33,6 +34,18 @@ def parse(text: str) -> dict[str, User]:
     return users
 
 
+def check(text: str) -> None:
+    """As `parse`, for a file that a person wrote: also refuses what would admit the wrong user."""
+    for number, row in enumerate(_rows(text), 1):
+        if any("\n" in column for column in row):
+            raise ValueError(f"line {number} has a quote that is not closed on that line")
+        if row and max(row[0].count(";"), row[0].count("\t")) >= COLUMNS_MIN - 1:
+            raise ValueError(f"line {number} must have commas between its columns")
+        if [column.strip().lower() for column in row[:2]] in _HEADERS:
+            raise ValueError(f'line {number} is a header, which would make "{row[0]}" a token')
+    parse(text)
+
+
 def hashed(text: str) -> str:
     """A valid token file with the SHA-256 of each token in its place: nobody signs in with it."""
     written = io.StringIO()
@@ -42,10 +55,15 @@ def hashed(text: str) -> str:
 
 
 def _rows(text: str) -> list[list[str]]:
+    """A row without content, as spreadsheets write them, is an empty list."""
+    rows: list[list[str]] = []
+    source = io.StringIO(text.removeprefix("\ufeff"))
     try:
-        return list(csv.reader(io.StringIO(text), skipinitialspace=True))
+        for row in csv.reader(source, skipinitialspace=True, strict=True):
+            rows.append(row if "".join(row).strip() else [])
     except csv.Error as error:
-        raise ValueError(str(error)) from None
+        raise ValueError(f"line {len(rows) + 1} is not CSV; check its quotes ({error})") from None
+    return rows
 
 
 def digest(token: str) -> str:

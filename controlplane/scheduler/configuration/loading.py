@@ -22,7 +22,7 @@ from podling.controlplane.scheduler.profiles import (
     default_plugins,
     default_profile,
 )
-from podling.kube.encoding import strict_yaml
+from podling.kube.encoding import config_files
 
 OF_THE_PROCESS: Final = (
     "clientConnection",
@@ -55,11 +55,9 @@ class SchedulerConfig:
 def load(text: str) -> SchedulerConfig:
     """Of YAML or JSON. Raises ConfigurationError."""
     try:
-        document, duplicates = strict_yaml.loads(text.encode())
-    except strict_yaml.YamlError as error:
+        document = config_files.parse(text, unique=True)
+    except config_files.FileError as error:
         raise ConfigurationError("", str(error)) from None
-    if duplicates:
-        raise ConfigurationError("", duplicates[0])
     fields = convert(_without_nulls(document), dict[str, Any], "")
     ignored = [name for name in OF_THE_PROCESS if fields.pop(name, None) is not None]
     warnings = [f"{name}: ignored, as the scheduler runs inside the replicas" for name in ignored]

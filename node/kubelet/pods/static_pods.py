@@ -10,13 +10,12 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
-import yaml
-
 from podling.aiokit.backoff import Backoff
 from podling.kube import kinds, schema
 from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.encoding import config_files
 from podling.kube.objects import meta, names, volumes
 from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
@@ -48,7 +47,7 @@ class ManifestDirectory:
         for path in sorted(filter(Path.is_file, self._path.glob("[!.]*")), reverse=True):
             try:
                 self._pods[path] = parse(path.read_bytes(), self._node_name)
-            except (OSError, TypeError, ValueError, RecursionError, yaml.YAMLError) as error:
+            except (OSError, TypeError, ValueError, RecursionError) as error:
                 self._warn("InvalidStaticPod", f"Could not process manifest file {path}: {error}")
                 if path in before:
                     self._pods[path] = before[path]
@@ -70,8 +69,8 @@ class ManifestDirectory:
 
 
 def parse(text: bytes, node_name: str) -> Object:
-    """The static pod of a manifest in YAML or JSON. Raises ValueError and YAMLError."""
-    manifest = yaml.safe_load(text)
+    """The static pod of a manifest in YAML or JSON. Raises ValueError."""
+    manifest = config_files.parse(text)
     if not isinstance(manifest, dict) or manifest.get("kind") != "Pod":
         raise ValueError("it is not a Pod")
     if errors := schema.check(kinds.POD, manifest).errors:

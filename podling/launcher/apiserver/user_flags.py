@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from podling.aiokit.tls import verifying_context
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.kube.encoding import config_files
 from podling.launcher.flag_values import SettingsError
 
 SIGNING_ALGS = ("ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512")
@@ -55,8 +56,8 @@ def read_token_file(path: str) -> str:
     if not path:
         return ""
     try:
-        text = Path(path).expanduser().read_text(encoding="utf-8")
-        token_file.parse(text)
+        text = config_files.decode(Path(path).expanduser().read_bytes())
+        token_file.check(text)
     except OSError as error:
         raise SettingsError(f"--token-auth-file: {error}") from None
     except ValueError as error:

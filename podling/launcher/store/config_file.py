@@ -18,8 +18,7 @@ from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any
 
-import yaml
-
+from podling.kube.encoding import config_files
 from podling.launcher.errors import LauncherError
 from podling.launcher.store.store_flags import CLIENT_SECURITY, PEER_SECURITY, StoreFlags
 from podling.launcher.store.store_settings import StoreSettings, settings
@@ -81,15 +80,11 @@ def _places() -> Iterator[tuple[Place, "Field[Any]"]]:
 
 def _entries(path: Path) -> Iterator[tuple[Place, Any]]:
     try:
-        content = yaml.load(path.read_bytes(), Loader=_Loader)
+        content = config_files.parse(path.read_bytes(), config_files.unambiguous, unique=True)
     except OSError as error:
         raise ConfigFileError(f"--config-file: {error}") from None
-    except yaml.MarkedYAMLError as error:
-        # Without the line itself: there may be a secret in it.
-        line = "" if error.problem_mark is None else f", line {error.problem_mark.line + 1}"
-        raise ConfigFileError(f"{path}{line}: {error.problem or 'not YAML'}") from None
-    except (yaml.YAMLError, ValueError, RecursionError):
-        raise ConfigFileError(f"{path} is not YAML") from None
+    except config_files.FileError as error:
+        raise ConfigFileError(f"{path}: {error}") from None
     for key, value in _mapping(path, "the file", content).items():
         if key in SECTIONS.values():
             for inner, innermost in _mapping(path, key, value).items():
@@ -128,16 +123,3 @@ def _unknown(place: Place, places: Mapping[Place, object]) -> str:
 
 def _shown(place: Place) -> str:
     return ".".join(part for part in place if part)
-
-
-class _Loader(yaml.SafeLoader):
-    """Refuses a key that comes twice; the library would take the last one."""
-
-    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
-        keys = [key.value for key, _ in node.value if isinstance(key, yaml.ScalarNode)]
-        for key in keys:
-            if keys.count(key) > 1:
-                raise yaml.MarkedYAMLError(
-                    problem=f"{key} is there twice", problem_mark=node.start_mark
-                )
-        return super().construct_mapping(node, deep)

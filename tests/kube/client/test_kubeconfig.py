@@ -107,7 +107,7 @@ def test_what_cannot_be_used_is_refused_with_the_reason(change: dict[str, Any], 
 
 
 def test_what_is_no_yaml_or_no_file_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(KubeconfigError, match="is not YAML"):
+    with pytest.raises(KubeconfigError, match="config: not valid YAML: line"):
         kubeconfig.parse(b"a: [", "config")
     with pytest.raises(KubeconfigError, match="cannot read kubeconfig"):
         kubeconfig.load(tmp_path / "none")

@@ -23,6 +23,11 @@ from podling.cli.main import main
         ([], {"imageGCLowThresholdPercent": 90}, "greater than --image-gc-high-threshold"),
         ([], {"containerLogMaxSize": "much"}, "--container-log-max-size"),
         ([], {"port": -1, "cpuManagerPolicy": "static"}, "not applied: cpuManagerPolicy"),
+        ([], {"maxPods": -1}, "(from maxPods in "),
+        (["--max-pods", "0"], {"maxPods": 5}, "0 is not in the range x>=1.\n"),
+        ([], {"clusterDNS": ["here"]}, "(from clusterDNS in "),
+        ([], {"evictionHard": {"mood": "1"}}, "(from evictionHard in "),
+        ([], {"clusterDomain": {"a": "b"}}, "config: clusterDomain: expected a string"),
         ([], {"kind": "Pod"}, "is not a KubeletConfiguration"),
     ],
 )

@@ -1,6 +1,7 @@
 """cluster.yaml: kept over restarts, refused with a text that tells what to do."""
 
 import stat
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -45,10 +46,11 @@ def test_stores_and_shims_are_started_before_those_that_need_them() -> None:
     ("content", "said"),
     [
         ("version: 2\n", "has version 2"),
-        ("version: [\n", "cannot read"),
+        ("version: [\n", "not valid YAML: line 2"),
         ("- a list\n", "is damaged"),
         ("version: 1\nname: x\n", "is damaged"),
-        ("", "is damaged"),
+        ("", "it is empty"),
+        ('version: "1"\n', "version must be a number"),
     ],
 )
 def test_a_bad_file_is_refused_with_what_to_do(tmp_path: Path, content: str, said: str) -> None:
@@ -71,7 +73,9 @@ def test_a_bad_file_is_refused_with_what_to_do(tmp_path: Path, content: str, sai
         ("timings: local", "timings: slow", "timings 'slow' are none of local, machines"),
         ("name: replica-1", "name: ../../x", "'../../x' cannot be a name"),
         ("name: replica-1", "name: node-1", "'node-1' cannot be a name"),
-        ("peer_port: 2380", "", "is damaged"),
+        ("peer_port: 2380", "", r"replicas\[0\].peer_port is missing"),
+        ("max_pods:", "max-pods:", "unknown key max-pods; is it max_pods"),
+        ("client_id:", "client:", "unknown key oidc.client"),
     ],
 )
 def test_a_bad_value_is_refused_before_anything_starts(
@@ -82,8 +86,16 @@ def test_a_bad_value_is_refused_before_anything_starts(
     text = path.read_text()
     assert good in text
     path.write_text(text.replace(good, bad, 1))
-    with pytest.raises(ClusterFileError, match=f"{said}.*podling down --purge"):
+    with pytest.raises(ClusterFileError, match=f"{said}.*correct it") as caught:
         cluster_file.load(path)
+    assert "purge" not in str(caught.value)
+
+
+@pytest.mark.parametrize("name", ["n", "y", "no", "1e3", "0o7", "08", "017", "1.5", "2026-03-04"])
+def test_a_name_that_looks_like_another_type_stays_a_name(tmp_path: Path, name: str) -> None:
+    cluster = replace(CLUSTER, nodes=(replace(CLUSTER.nodes[0], name=name),), cluster_id=2**64 - 1)
+    cluster_file.save(cluster, tmp_path / "cluster.yaml")
+    assert cluster_file.load(tmp_path / "cluster.yaml") == cluster
 
 
 def test_where_there_is_no_cluster_the_way_to_make_one_is_told(tmp_path: Path) -> None:

@@ -95,7 +95,7 @@ def test_profiles_inherit_the_percentage_and_what_has_no_effect_is_reported() ->
     ("text", "error"),
     [
         ("", "Expected `object`"),
-        ("{", "error converting YAML"),
+        ("{", "not valid YAML"),
         (HEAD.replace("/v1", "/v1beta1"), "apiVersion: "),
         (HEAD + "percentageOfNodesToScore: 101", "percentageOfNodesToScore: Expected `int` <= 100"),
         (HEAD + "podInitialBackoffSeconds: 11", "podMaxBackoffSeconds: must be greater"),

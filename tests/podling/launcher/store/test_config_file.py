@@ -101,7 +101,7 @@ def test_an_empty_file_leaves_the_defaults(file: Path) -> None:
         ("peer-cert-file: a", "peer-cert-file belongs into the section"),
         ("5: red", "there is no flag 5 here"),
         ("config-file: a", "there is no flag config-file here"),
-        ("name: a\nname: b", "line 1: name is there twice"),
+        ("name: a\nname: b", 'line 2: key "name" already set'),
         ("corrupt-check-time: 1s\nexperimental-corrupt-check-time: 1s", "by two names"),
         ("name: 5", "name must be text; in quotes"),
         ("name: [a]", "name must be text"),
@@ -115,13 +115,11 @@ def test_an_empty_file_leaves_the_defaults(file: Path) -> None:
         ("- name", "the file must have lines"),
         ("name", "the file must have lines"),
         ("name: a\n b: [", "line 2:"),
-        ("name: !!python/object:os.system a", "could not determine a constructor"),
-        ("name: \x01", "is not YAML"),
-        ("name: *a", "undefined alias"),
+        ("name: \x01", "not valid YAML"),
+        ("name: *a", "unknown anchor 'a'"),
         ("heartbeat-interval: 0", "--heartbeat-interval must be more than 0"),
         ("listen-client-urls: http://127.0.0.1:1", "--advertise-client-urls is required"),
-        ("name: 2020-99-99", "is not YAML"),
-        ("[" * 500, "is not YAML"),
+        ("[" * 500, "not valid YAML"),
     ],
 )
 def test_what_is_wrong_is_reported_with_file_and_key(file: Path, text: str, words: str) -> None:
@@ -150,5 +148,5 @@ def test_a_file_that_cannot_be_read_is_reported(tmp_path: Path) -> None:
         with pytest.raises(ConfigFileError, match=words):
             read(path)
     (tmp_path / "binary").write_bytes(b"\xff\xfe\x00\xd8name")
-    with pytest.raises(ConfigFileError, match="is not YAML"):
+    with pytest.raises(ConfigFileError, match="save the file as UTF-8"):
         read(tmp_path / "binary")
