@@ -9,7 +9,8 @@
 | any other, and the level is not `process` | makes the kubelet pull it |
 
 What is not pulled, also because its registry is out of reach, runs on the node's files: as a
-stand-in if it is one of `official_images`, else by the container's own command.
+stand-in if it is one of `official_images`, else by the container's own command. An image whose
+manifest was found never does, however its pull fails then or later.
 """
 
 import asyncio
@@ -23,11 +24,12 @@ from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
+from podling.node.images.mapped_images import substitute
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference
 from podling.node.images.registry import ImageNotFound, RegistryError, RegistryUnreachable
 from podling.node.isolation_levels import PROCESS
-from podling.node.runtime.cri import container_process
+from podling.node.runtime.cri import container_process, mapped_containers
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.images import ImageTable, NoCommand
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
@@ -68,11 +70,18 @@ class ContainerImages:
 
     def is_program(self, name: str, level: str) -> bool:
         """Whether containers of this image run on the node's files, unless it is in the store."""
-        return not self._is_pulled(name, level) or bool(_unexpired(self._substitutes, name))
+        if not self._is_pulled(name, level):
+            return True
+        return bool(_unexpired(self._substitutes, name)) and not self._is_incomplete(name, level)
 
     def substitution(self, name: str) -> str:
         """Why an image could not be pulled, so that it runs on the node's files; mostly empty."""
         return self._substitutes.get(name, (0.0, ""))[1]
+
+    def user(self, name: str) -> int:
+        """Who a container on the node's files runs as, unless it names a user."""
+        uid = self._programs.mapped(name).uid
+        return os.getuid() if uid is None else uid
 
     def stand_in(self, name: str) -> str:
         """The path of the node's program for an official image; empty if there is none."""
@@ -94,7 +103,7 @@ class ContainerImages:
         try:
             reference = references.parse(name)
             reason = _unexpired(self._out_of_reach, reference.registry)
-            if not reason:
+            if not reason or self._puller.is_incomplete(reference):
                 self._substitutes.pop(name, None)
                 return await self._puller.pull(reference, credentials)
         except RegistryUnreachable as error:
@@ -103,7 +112,9 @@ class ContainerImages:
             self._out_of_reach[reference.registry] = loop.time() + OUT_OF_REACH, reason
         except ImageNotFound as error:
             if os.getuid() == 0:
-                raise CriError("not_found", str(error)) from None
+                remedy = f"podling image map {name} -- COMMAND"
+                text = f"{error}; to run a program of this machine under that name: {remedy}"
+                raise CriError("not_found", text) from None
             reason = str(error)  # An ordinary user may run any command under a made-up name.
         except (InvalidImage, InvalidReference, RegistryError, OSError) as error:
             raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
@@ -135,13 +146,17 @@ class ContainerImages:
                 raise CriError("invalid_argument", "no command specified")
             record.image = _container_image(image, config)
             return
+        if self._is_incomplete(name, sandbox.level):
+            raise CriError("not_found", f'ErrImagePull: image "{name}" was not pulled completely')
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
         try:
             record.argv = self._programs.argv(
                 name, command, args, container_process.variables(config)
             )
-            if official := self._programs.official(name):
+            if self._programs.mapped(name):
+                self._apply_mapped(record, sandbox, directory)
+            elif official := self._programs.official(name):
                 stand_in = StandIn(official, config, directory, self._search_path)
                 if sandbox.isolated:
                     stand_in.mount()
@@ -160,6 +175,18 @@ class ContainerImages:
         for image in filter(None, map(self.find, filter(None, names))):
             self._store.hold(image, path)
 
+    def _apply_mapped(self, record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> None:
+        config, name = record.config, record.config.image.image
+        # Without root, only a user namespace can show another user.
+        if os.getuid() == 0 or sandbox.isolated:
+            mapped_containers.set_user(self._programs.mapped(name), config)
+        paths = self._programs.paths(name, container_process.variables(config))
+        record.program_paths = (
+            mapped_containers.mount_paths(paths, config, folder) if sandbox.isolated else paths
+        )
+        if config.command:
+            record.argv = substitute(record.argv, record.program_paths)
+
     def _has_roots(self, level: str) -> bool:
         return level != PROCESS and self._own_roots()
 
@@ -171,6 +198,13 @@ class ContainerImages:
             return True
         at_once = official.name == "pause" or name in ("busybox", "python")
         return os.getuid() == 0 and (not at_once or self._puller.settings.mirrors_all)
+
+    def _is_incomplete(self, name: str, level: str) -> bool:
+        try:
+            reference = references.parse(name)
+        except InvalidReference:
+            return False
+        return self._is_pulled(name, level) and self._puller.is_incomplete(reference)
 
     def _layers(self, mount: cri.Mount, level: str) -> list[str]:
         """Of an image volume; notes the image's id in `mount`."""
@@ -201,6 +235,7 @@ def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImag
         image.config.stop_signal,
         user,
         image.config.volumes,
+        image.repo_digest(config.image.image),
     )
 
 

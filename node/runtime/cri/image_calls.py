@@ -1,7 +1,6 @@
 """CRI's ImageService."""
 
 import asyncio
-import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -49,7 +48,9 @@ class ImageCalls:
     async def PullImage(self, request: cri.PullImageRequest) -> cri.PullImageResponse:
         name, auth = request.image.image, request.auth
         _check(name)
-        credentials = Credentials(auth.username, auth.password, auth.registry_token)
+        credentials = Credentials(
+            auth.username, auth.password, auth.registry_token, auth.identity_token
+        )
         pulled = await self._images.pull(name, request.image.runtime_handler, credentials)
         return cri.PullImageResponse(image_ref=pulled.id if pulled else images.image_id(name))
 
@@ -85,7 +86,7 @@ class ImageCalls:
             repo_tags=[name if tagged else f"{name}:latest"],
             size=1,
             pinned=True,
-            uid=cri.Int64Value(value=os.getuid()),
+            uid=cri.Int64Value(value=self._images.user(name)),
             spec=cri.ImageSpec(
                 image=name, annotations={key: text for key, text in notes.items() if text}
             ),

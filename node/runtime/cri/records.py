@@ -24,6 +24,8 @@ class ContainerImage:
     user: User
     volumes: tuple[str, ...] = ()
     """Paths that are writable also in a read-only root file system."""
+    repo_digest: str = ""
+    """`repository@digest`, by which the same image can be pulled again."""
 
 
 @dataclass(slots=True)
@@ -79,3 +81,5 @@ class ContainerRecord:
     """Its compiled seccomp profile, in hexadecimal; empty: unconfined."""
     image_volumes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Mount point -> the layers of the image that is mounted there."""
+    program_paths: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """Of a mapped image: the first word of a command -> the words that replace it."""
