@@ -47,7 +47,8 @@ RestartSec=2
 Delegate=yes
 OOMPolicy=continue
 TasksMax=infinity
-TimeoutStopSec=180
+# `podling down` waits for the grace periods of the pods, and no longer.
+TimeoutStopSec=30min
 
 [Install]
 WantedBy={target}

@@ -5,6 +5,7 @@ metric that asks for the most wins; one that cannot be had keeps the target from
 Source: the page "Horizontal Pod Autoscaling", pkg/controller/podautoscaler, whose texts these are.
 """
 
+import asyncio
 from contextlib import suppress
 from typing import Any
 
@@ -46,6 +47,8 @@ class Report:
         self.autoscaler = autoscaler
         self.spec: Object = autoscaler["spec"]
         self.now = context.clock()
+        self.monotonic = asyncio.get_running_loop().time()
+        """For stabilization windows and policies, which a step of the wall clock must not move."""
         self._recorder = context.recorder
         self.status: Object = {
             **(autoscaler.get("status") or {}),
@@ -134,7 +137,7 @@ class HorizontalPodAutoscalerController:
         spec, current = report.spec, int((scale.get("spec") or {}).get("replicas", 0))
         report.status["currentReplicas"] = current
         if not history.recommended:
-            history.recommend(current, report.now)
+            history.recommend(current, report.monotonic)
         least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
         if current == 0:
             text = "scaling is disabled since the replica count of the target is zero"
@@ -148,7 +151,7 @@ class HorizontalPodAutoscalerController:
             desired, reason = await self._recommend(report, history, scale)
         if desired != current:
             await self._write(report, kind, scale, desired, reason)
-            history.scale(desired - current, report.now)
+            history.scale(desired - current, report.monotonic)
             report.status["lastScaleTime"] = timestamps.format_time(report.now)
         report.status["desiredReplicas"] = desired
 
@@ -186,7 +189,7 @@ class HorizontalPodAutoscalerController:
             history,
             current,
             best.replicas,
-            report.now,
+            report.monotonic,
             self._config.downscale_stabilization,
         )
         report.say("AbleToScale", "True", *limited.stable)

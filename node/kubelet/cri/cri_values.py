@@ -68,6 +68,7 @@ def container(status: cri.ContainerStatus, sandbox_id: str) -> Container:
         exit_code=status.exit_code,
         image=status.image.user_specified_image or status.image.image,
         image_ref=status.image_ref,
+        image_id=status.image_id,
         mounted_images=tuple(each.image.image for each in status.mounts if each.image.image),
         recursive_read_only=tuple(
             each.container_path for each in status.mounts if each.recursive_read_only

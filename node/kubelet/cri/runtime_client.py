@@ -246,6 +246,7 @@ class RuntimeClient:
         auth = cri.AuthConfig(
             username=credentials.username,
             password=credentials.password,
+            identity_token=credentials.identity_token,
             registry_token=credentials.registry_token,
         )
         request = cri.PullImageRequest(image=image, auth=auth, sandbox_config=sandbox)

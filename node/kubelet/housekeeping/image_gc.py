@@ -76,7 +76,7 @@ class ImageCollector:
         used = {
             name
             for each in self._cache.containers()
-            for name in (each.image, each.image_ref, *each.mounted_images)
+            for name in (each.image, each.image_ref, each.image_id, *each.mounted_images)
         }
         unused = [
             each

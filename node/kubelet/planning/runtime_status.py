@@ -49,6 +49,7 @@ class Container:
     exit_code: int = 0
     image: str = ""
     image_ref: str = ""
+    image_id: str = ""
     mounted_images: tuple[str, ...] = ()
     """Ids of the images that it has as volumes."""
     recursive_read_only: tuple[str, ...] = ()

@@ -18,6 +18,7 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
+from podling.kube.encoding import config_files
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
@@ -101,7 +102,7 @@ class Registrar:
         others = current.without(machine).machines
         answered = await asyncio.gather(*(self._check_with(each, request) for each in others))
         running = tuple(each.name for each in itertools.compress(others, answered))
-        return Offer(self._layout.cluster_file.read_text(), current, running=running)
+        return Offer(self._settings(), current, running=running)
 
     async def _check_with(self, other: Machine, request: JoinRequest) -> bool:
         """False if `other` is down, or has not opened its ports yet: it may be joining, too."""
@@ -155,7 +156,7 @@ class Registrar:
                 raise
             current = await self._edit(lambda roster: roster.with_machine(member))
         log.info("%s at %s has joined (%s)", machine.name, machine.address, machine.role)
-        return Offer(self._layout.cluster_file.read_text(), current, files)
+        return Offer(self._settings(), current, files)
 
     def sign(self, machine: Machine, requests: Mapping[str, str]) -> dict[str, str]:
         """Certificates by file name. Of a request only the key counts, never its subject."""
@@ -245,6 +246,9 @@ class Registrar:
             if self._store and set(self._monitor.roster.replicas) - self._monitor.serving:
                 await self._store.promote_learners()
             await asyncio.sleep(INTERVAL)
+
+    def _settings(self) -> str:
+        return config_files.decode(self._layout.cluster_file.read_bytes())
 
     async def _note_backups(self) -> None:
         """The schedule is a file of this machine; the roster remembers it when that is lost."""
