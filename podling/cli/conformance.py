@@ -54,7 +54,8 @@ def conformance(
     """
     if missing := [name for name in NEEDED if importlib.util.find_spec(name) is None]:
         raise click.ClickException(
-            f"{', '.join(missing)} missing; install them: pip install 'podling[conformance]'"
+            f"{', '.join(missing)} missing; install Podling with its extra `conformance`, "
+            "as in: pip install '.[conformance]'"
         )
     beside = Path(sys.executable).with_name("kubectl")
     if beside.exists() or shutil.which("kubectl") is None:

@@ -185,3 +185,17 @@ def test_shared_volumes_are_in_the_folder_that_all_must_mount(lan: Lan) -> None:
         }
     )
     eventually(lambda: any(first.home.glob("nfs/*/pvc-*")), 60, lambda: "the volume")
+
+
+def test_a_machine_whose_address_has_changed_is_told_what_to_do(lan: Lan) -> None:
+    machine = lan[1]
+    machine(f"podling up --advertise {machine.address} --nodes 0 && podling down")
+    machine.root("ip address flush dev eth0; ip address add 192.168.77.9/24 dev eth0")
+    refused = machine.run("podling up --advertise 192.168.77.9")
+    assert refused.returncode
+    assert "--advertise is for a new cluster" in refused.stdout
+    assert f"no longer has the address {machine.address}" in refused.stdout
+    (problem,) = machine.status()["problems"]
+    assert "--restore FILE" in problem
+    machine("podling backup saved && podling down --purge --keep-volumes")
+    machine(f"podling up --advertise 192.168.77.9 --name {machine.name} --restore saved")

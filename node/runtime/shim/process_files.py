@@ -110,6 +110,18 @@ class ProcessFiles:
         return self._processes / f"{process_id}.json"
 
 
+def migrate_launcher_state(state_dir: Path) -> None:
+    """Take over `launcher/launcher.json` and its neighbors, as the first release named them.
+
+    The content has the same format. If this is interrupted, the next call completes it.
+    """
+    old = state_dir.with_name("launcher")
+    if old.is_dir() and not state_dir.exists():
+        if (old / "launcher.json").exists():
+            (old / "launcher.json").rename(old / "shim.json")
+        old.rename(state_dir)
+
+
 def write_json(path: Path, values: dict[str, Any]) -> None:
     """Replace `path` in one step with `values` and this module's version; mode 0600."""
     temporary = f"{path}.new"

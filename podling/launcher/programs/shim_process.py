@@ -8,6 +8,7 @@ from podling.launcher.cluster_file import SHIM_SUFFIX, Cluster
 from podling.launcher.layout import Layout
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
+from podling.node.runtime.shim.process_files import migrate_launcher_state
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
@@ -18,6 +19,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
         socket_path=layout.socket(name),
         node_files=node_files(layout.root),
     )
+    migrate_launcher_state(config.state_dir)
     return run_shim(config)
 
 

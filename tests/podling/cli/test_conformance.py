@@ -54,4 +54,4 @@ def test_a_missing_extra_is_named_with_its_remedy(monkeypatch: pytest.MonkeyPatc
     result = CliRunner().invoke(main, ["conformance"])
     assert result.exit_code != 0
     assert "no_such_module" in result.output
-    assert "pip install 'podling[conformance]'" in result.output
+    assert "pip install '.[conformance]'" in result.output
