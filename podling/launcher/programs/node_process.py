@@ -45,7 +45,17 @@ LEASE_RENEWALS = 4
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
     """Run the agent of node `name` until shutdown; pods are left running."""
     log_limits.limit_repeats()
+    _migrate_pod_logs(layout.data(name))
     return components.run_process(_serve(layout, cluster, cluster.node(name)))
+
+
+def _migrate_pod_logs(data: Path) -> None:
+    """The first release kept the logs of containers in `pod-logs`."""
+    old = data / "pod-logs"
+    for file in list(old.glob("*/*/*")):
+        target = data / "log" / log_directory.PODS / file.relative_to(old)
+        if not target.exists():
+            os.renames(file, target)  # It also removes the directories that become empty.
 
 
 async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
