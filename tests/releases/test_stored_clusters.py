@@ -5,6 +5,8 @@ import subprocess
 
 import pytest
 
+from podling.launcher.layout import Layout
+from podling.launcher.machines import roster
 from tests.e2e.conftest import podling
 from tests.e2e.waiting import eventually
 from tests.releases import RELEASES, record, surface
@@ -64,3 +66,9 @@ def test_a_cluster_directory_opens(podling, release):
 def test_a_backup_is_restored(podling, release):
     podling("up", f"--restore={RELEASES[release] / 'backup.tar.gz'}", "--nodes=0")
     assert_whole(podling, release)
+
+
+@pytest.mark.parametrize("path", sorted(record.HERE.glob("*/machines.json")))
+def test_a_roster_of_machines_is_read(path):
+    (machine,) = roster.load(Layout(path.parent)).machines
+    assert (machine.name, machine.address, machine.has_replica) == ("vm1", "192.168.77.1", True)
