@@ -11,7 +11,7 @@ from functools import partial
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver import bootstrap, cluster_dns
+from podling.controlplane.apiserver import bootstrap, cluster_dns, published_objects
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import (
@@ -182,7 +182,7 @@ class ApiCore:
         self._bootstrap = Bootstrap(
             self.registry,
             self.catalogue,
-            lambda *where: self._lookup_cached(*where) is not None,
+            self._lookup_cached,
             new,
             self._first_objects(),
             self._default_policy(new).ensure,
@@ -390,6 +390,9 @@ class ApiCore:
             *bootstrap.flow_control(),
             *bootstrap.storage_classes(),
             bootstrap.service_network(self._config.service_range),
+            *published_objects.client_ca(self._config.client_ca),
+            published_objects.token_tracking(self._dependencies.clock()),
+            *published_objects.api_services(),
         ]
 
     def _lookup_cached(self, resource: Resource, namespace: str, name: str) -> KeyValue | None:

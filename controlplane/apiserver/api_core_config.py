@@ -32,6 +32,8 @@ class ApiCoreConfig:
     """Of cluster addresses, such as `127.5.0.0/18`."""
     cluster_dns: str = field(default="", kw_only=True)
     """The address of the Service `kube-system/kube-dns`; empty: it is not created."""
+    client_ca: str = field(default="", kw_only=True)
+    """The CA bundle (PEM) that verifies client certificates, to publish; empty: there is none."""
     advertised: Endpoint | None = None
     """The advertised endpoint, for the Service `kubernetes`; None: it is not advertised."""
     components: ReplicaComponents | None = None

@@ -19,7 +19,7 @@ from podling.controlplane.apiserver.new_objects import NewObjects
 from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.controlplane.apiserver.storage.interface import KeyValue, StorageError
 from podling.controlplane.apiserver.strategies import flow_control_objects
 from podling.controlplane.apiserver.strategies.core.classes import SYSTEM_PRIORITIES
 from podling.kube.kinds import (
@@ -48,8 +48,8 @@ USER = User("system:apiserver", (authn.MASTERS, authn.AUTHENTICATED))
 #: Brings the default roles and bindings up to date. Raises ApiError or StorageError.
 EnsurePolicy = Callable[[], Awaitable[None]]
 
-#: Whether an object of that resource, namespace and name is there, as far as is known.
-IsThere = Callable[[Resource, str, str], bool]
+#: The stored object of that resource, namespace and name, as far as is known.
+Lookup = Callable[[Resource, str, str], KeyValue | None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +63,8 @@ class FirstObject:
     """The server is ready only with it; the others are made in the background."""
     allocates: bool = False
     """It takes something from others when it is created, such as its address."""
+    keeps_data: bool = False
+    """The entries of its `data` are restored when the stored ones differ."""
 
 
 class Bootstrap:
@@ -72,7 +74,7 @@ class Bootstrap:
         self,
         registry: Registry,
         catalogue: Catalogue,
-        is_there: IsThere,
+        lookup: Lookup,
         new: NewObjects,
         objects: Sequence[FirstObject],
         ensure_policy: EnsurePolicy,
@@ -83,7 +85,7 @@ class Bootstrap:
         """`interval`: seconds between two looks."""
         self._registry = registry
         self._catalogue = catalogue
-        self._is_there = is_there
+        self._lookup = lookup
         self._new = new
         self._objects = objects
         self._basics = [each for each in objects if each.awaited and not each.allocates]
@@ -144,6 +146,25 @@ class Bootstrap:
                     await self._make_alone(each)
                 except (errors.Invalid, errors.Forbidden) as error:  # Its address may be taken.
                     log.warning("cannot create %s: %s", meta.key(each.obj), error)
+            if each.keeps_data:
+                await self._restore_data(each)
+
+    async def _restore_data(self, wanted: FirstObject) -> None:
+        """Entries that others have added stay."""
+        resource, data = self._catalogue.of(wanted.kind), wanted.obj["data"]
+        found = self._find(wanted)
+        if found is None or data.items() <= resource.load(found).get("data", {}).items():
+            return
+        try:
+            await self._registry.update(
+                resource,
+                meta.namespace(wanted.obj),
+                meta.name(wanted.obj),
+                lambda old: {**copy.deepcopy(old), "data": old.get("data", {}) | data},
+                self._registry.call(USER),
+            )
+        except (errors.Invalid, errors.Forbidden) as error:  # It may have been made immutable.
+            log.warning("cannot update %s: %s", meta.key(wanted.obj), error)
 
     async def _make(self, wanted: Sequence[FirstObject]) -> None:
         """Make what is missing, all at once; if another server was quicker, look again."""
@@ -159,8 +180,11 @@ class Bootstrap:
             await self._registry.create(resource, namespace, obj, call)
 
     def _is_missing(self, wanted: FirstObject) -> bool:
+        return self._find(wanted) is None
+
+    def _find(self, wanted: FirstObject) -> KeyValue | None:
         resource, namespace = self._catalogue.of(wanted.kind), meta.namespace(wanted.obj)
-        return not self._is_there(resource, namespace, meta.name(wanted.obj))
+        return self._lookup(resource, namespace, meta.name(wanted.obj))
 
 
 def namespaces() -> list[FirstObject]:

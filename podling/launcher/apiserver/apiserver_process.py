@@ -1,5 +1,7 @@
 """The process of `podling apiserver`: the API server alone, on an etcd or what speaks like one."""
 
+from pathlib import Path
+
 from prometheus_client import CollectorRegistry, ProcessCollector
 
 from podling import __version__
@@ -70,6 +72,7 @@ def _config(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=settings.service_range,
+            client_ca=Path(tls.client_ca).read_text(errors="replace"),
             authentication=callers,
             disabled_plugins=settings.disabled_plugins,
             advertised=Endpoint(settings.advertise_address, settings.port),

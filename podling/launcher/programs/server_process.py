@@ -144,6 +144,7 @@ def _api_config(
             podling_version=__version__,
             service_range=cluster.service_network,
             cluster_dns=cluster.dns_address,
+            client_ca=layout.certificate("ca").read_text(),
             advertised=endpoint,
             components=ReplicaComponents(
                 entry.name, endpoint, f"podling:{__version__}", system_wall_clock(), members

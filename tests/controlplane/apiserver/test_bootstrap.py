@@ -8,9 +8,11 @@ from dataclasses import replace
 import pytest
 
 from podling.simulate.memory_storage import MemoryStorage
-from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, running_api
+from tests.controlplane.apiserver.api import CONFIG, PATIENCE, TOKEN_KEY, Api, running_api
 
 SERVICE = "/api/v1/namespaces/default/services/kubernetes"
+SYSTEM_CONFIG_MAPS = "/api/v1/namespaces/kube-system/configmaps"
+AUTHENTICATION = f"{SYSTEM_CONFIG_MAPS}/extension-apiserver-authentication"
 
 
 async def until_there(api: Api, path: str) -> None:
@@ -83,3 +85,59 @@ async def test_servers_that_start_together_make_the_first_objects_once() -> None
             await until_there(api, f"{path}/exempt")
         first, *others = [(await api.get(path)).json["items"] for api in apis]
         assert all(items == first for items in others)
+
+
+def certificate(content):
+    return f"-----BEGIN CERTIFICATE-----\n{content}\n-----END CERTIFICATE-----\n"
+
+
+async def test_the_client_ca_is_published_without_a_key_from_the_same_file():
+    pem = certificate("b25l") + TOKEN_KEY.decode() + certificate("dHdv")
+    async with running_api(config=replace(CONFIG, client_ca=pem)) as api:
+        await until_there(api, AUTHENTICATION)
+        data = (await api.get(AUTHENTICATION)).json["data"]
+        assert data == {"client-ca-file": certificate("b25l") + certificate("dHdv")}
+
+
+async def test_a_stored_client_ca_is_replaced_by_the_current_one():
+    storage, new = MemoryStorage(), certificate("bmV3")
+    async with running_api(storage, config=replace(CONFIG, client_ca=certificate("b2xk"))) as api:
+        await until_there(api, AUTHENTICATION)
+        await api.patch(AUTHENTICATION, {"data": {"other": "stays"}})
+    async with (
+        running_api(storage, config=replace(CONFIG, client_ca=new)) as api,
+        asyncio.timeout(PATIENCE),
+    ):
+        while True:
+            data = (await api.get(AUTHENTICATION)).json["data"]
+            if data["client-ca-file"] == new:
+                break
+            await asyncio.sleep(0.005)
+    assert data["other"] == "stays"
+
+
+async def test_token_tracking_has_the_date_of_the_first_start(api):
+    path = f"{SYSTEM_CONFIG_MAPS}/kube-apiserver-legacy-service-account-token-tracking"
+    await until_there(api, path)
+    assert (await api.get(path)).json["data"] == {"since": "2023-11-14"}
+    assert (await api.get(AUTHENTICATION)).status == 404  # This server has no client CA.
+
+
+async def test_built_in_groups_have_local_api_services(api):
+    path = "/apis/apiregistration.k8s.io/v1/apiservices"
+    await until_there(api, f"{path}/v1.")
+    found = {each["metadata"]["name"]: each for each in (await api.get(path)).json["items"]}
+    assert found["v1."]["spec"] == {
+        "version": "v1",
+        "groupPriorityMinimum": 18000,
+        "versionPriority": 1,
+    }
+    assert {"v1.apps", "v2.autoscaling", "v1.authorization.k8s.io"} < found.keys()
+    assert not {"v1.apiregistration.k8s.io", "v1beta1.metrics.k8s.io"} & found.keys()
+    for name, each in found.items():
+        (condition,) = each["status"]["conditions"]
+        assert (condition["status"], condition["reason"]) == ("True", "Local")
+        assert each["metadata"]["labels"] == {
+            "kube-aggregator.kubernetes.io/automanaged": "onstart"
+        }
+        assert (await api.put(f"{path}/{name}", each)).json["metadata"] == each["metadata"]
