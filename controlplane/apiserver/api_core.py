@@ -55,7 +55,7 @@ from podling.controlplane.apiserver.registry.storage_plugins import (
     StorageObjectInUseProtection,
 )
 from podling.controlplane.apiserver.registry.write_hooks import Hooks
-from podling.controlplane.apiserver.resources.built_in import built_in, unstored
+from podling.controlplane.apiserver.resources.built_in import BINDING, built_in, unstored
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.measured import MEASURED
 from podling.controlplane.apiserver.resources.record import Resource
@@ -424,7 +424,6 @@ class ApiCore:
 
     def _handler(self) -> RequestHandler:
         dependencies = self._dependencies
-        nodes, node_kind = dependencies.node_logs, self.catalogue.of(NODE)
         objects = RestObjects(
             self.registry, self.lists, self.watches, dependencies.clock, self.heavy, self.access
         )
@@ -442,16 +441,19 @@ class ApiCore:
             dependencies.store,
             self._config.podling_version,
         )
-        logs = RestLogs(self.registry, nodes, node_kind)
+        subresources = self._subresources(objects)
         answers = {
             **Reviews(self.access).answers,
             TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
         }
         components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
         handlers = {
+            BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
             COMPONENT_STATUS: components.handle,
             **{kind: creation(objects, answer) for kind, answer in answers.items()},
-            **dict.fromkeys(MEASURED, ResourceMetrics(self.lists, self.catalogue, nodes).handle),
+            **dict.fromkeys(
+                MEASURED, ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs).handle
+            ),
         }
         self.catalogue.replace((), unstored(handlers))
         return RequestHandler(
@@ -459,22 +461,23 @@ class ApiCore:
             self.access,
             self.in_flight,
             objects,
-            RestSubresources(
-                self.registry,
-                objects,
-                logs,
-                RestStreams(self.registry, nodes, node_kind),
-                RestProxy(
-                    self.registry, self.lists, self.catalogue, nodes, dependencies.rng, self.heavy
-                ),
-                TokenRequests(
-                    self.registry, self._cached, self.catalogue, self.authentication.tokens
-                ),
-                Evictions(self.registry, self.lists, self.catalogue),
-            ),
+            subresources,
             handlers,
             paths,
             Responses(self.heavy, dependencies.ids, self.metrics.observe),
+        )
+
+    def _subresources(self, objects: RestObjects) -> RestSubresources:
+        registry, catalogue, rng = self.registry, self.catalogue, self._dependencies.rng
+        nodes, node_kind = self._dependencies.node_logs, catalogue.of(NODE)
+        return RestSubresources(
+            registry,
+            objects,
+            RestLogs(registry, nodes, node_kind),
+            RestStreams(registry, nodes, node_kind),
+            RestProxy(registry, self.lists, catalogue, nodes, rng, self.heavy),
+            TokenRequests(registry, self._cached, catalogue, self.authentication.tokens),
+            Evictions(registry, self.lists, catalogue),
         )
 
     def _metrics_text(self) -> bytes:

@@ -29,6 +29,9 @@ from podling.kube.objects.meta import Object
 from podling.kube.patches.field_sets import FieldSet, field_set
 from podling.kube.patches.granular import Schema
 
+BINDING = Kind("", "v1", "Binding", "bindings", True)
+"""The older way to write to `pods/binding`; the generated rows leave it out."""
+
 CONNECT_VERBS = ("create", "get")
 PROXY_VERBS = ("create", "delete", "get", "patch", "update")
 
@@ -96,7 +99,10 @@ def built_in(config: StrategyConfig) -> list[Resource]:
 
 def unstored(handled: Collection[Kind]) -> list[Resource]:
     """The built-in resources that have no objects, such as reviews, for the kinds in `handled`."""
-    rows = zip(kinds.rows().items(), kinds.BUILT_IN, strict=True)
+    rows = [
+        *zip(kinds.rows().items(), kinds.BUILT_IN, strict=True),
+        (("v1 Binding", {"verbs": ["create"]}), BINDING),
+    ]
     named = [
         replace(_resource(name, kind, row, {}), storage_prefix="")
         for (name, row), kind in rows

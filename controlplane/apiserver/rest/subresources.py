@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import partial
 
 import orjson
+from msgspec import structs
 
 from podling.controlplane.apiserver.registry import object_meta, patching
 from podling.controlplane.apiserver.registry.registry import Call, Change, Registry
@@ -16,7 +17,7 @@ from podling.controlplane.apiserver.request import warning_headers
 from podling.controlplane.apiserver.request.messages import ApiResponse, json_response
 from podling.controlplane.apiserver.request.options import WriteOptions, delete_options
 from podling.controlplane.apiserver.request.structure import accept
-from podling.controlplane.apiserver.resources.record import Subresource
+from podling.controlplane.apiserver.resources.record import Resource, Subresource
 from podling.controlplane.apiserver.rest import rendering
 from podling.controlplane.apiserver.rest.evictions import Evictions
 from podling.controlplane.apiserver.rest.logs import RestLogs
@@ -30,7 +31,7 @@ from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.certificates import certificate_requests
 from podling.controlplane.apiserver.strategies.pod import binding
 from podling.kube import schema, schema_table
-from podling.kube.objects import errors, meta, timestamps
+from podling.kube.objects import errors, meta, names, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.patches import managed_fields
 from podling.kube.patches.granular import Schema
@@ -188,7 +189,22 @@ class RestSubresources:
 
     async def _bind(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
-        body = await self._body(request, call)
+        return await self._bind_pod(request, await self._body(request, call), call)
+
+    async def create_binding(self, pods: Resource, request: ObjectRequest) -> ApiResponse:
+        """The resource `bindings`: like `pods/binding`, but only the body names the pod."""
+        call = self._objects.call(request, "CreateOptions")
+        body = await self._objects.body(request, call)
+        if not meta.name(body):
+            raise errors.BadRequest("Name parameter required.")
+        if wrong := names.path_segment_errors(meta.name(body)):
+            raise errors.BadRequest(f'Name parameter invalid: "{meta.name(body)}": {wrong[0]}')
+        route = structs.replace(request.route, name=meta.name(body))
+        return await self._bind_pod(
+            structs.replace(request, route=route, resource=pods), body, call
+        )
+
+    async def _bind_pod(self, request: ObjectRequest, body: Object, call: Call) -> ApiResponse:
         _check_names(request, body)
         wrong = binding.validate_binding(body)
         if wrong:

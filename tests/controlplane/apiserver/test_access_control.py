@@ -47,6 +47,18 @@ async def another(api: Api) -> AsyncIterator[Api]:
         yield other
 
 
+@pytest.mark.parametrize(("allowed", "status"), [("bindings", 201), ("pods/binding", 403)])
+async def test_the_resource_bindings_is_authorized_by_its_own_name(api, allowed, status):
+    await api.create(PODS, pod("a"))
+    binder = role("binder", allowed)
+    binder["rules"][0]["verbs"] = ["create"]
+    await api.create(ROLES, binder)
+    await api.create(BINDINGS, binding("jane", "Role/binder"))
+    api.user = JANE
+    body = {"metadata": {"name": "a"}, "target": {"name": "n1"}}
+    assert (await api.post("/api/v1/namespaces/default/bindings", body)).status == status
+
+
 async def test_a_binding_counts_on_every_server_at_once(api: Api, another: Api) -> None:
     another.user = JANE
     assert (await another.get(CONFIG_MAPS)).status == 403

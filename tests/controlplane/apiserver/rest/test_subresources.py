@@ -107,6 +107,42 @@ async def test_a_bad_binding_is_a_status(api: Api, body: object, status: int) ->
     assert (reply.status, reply.json["kind"]) == (status, "Status"), reply.body
 
 
+BINDINGS = "/api/v1/namespaces/default/bindings"
+
+
+async def test_the_resource_bindings_binds_the_pod_that_the_body_names(api):
+    await api.create(PODS, pod("a"))
+    binding = {"metadata": {"name": "a"}, "target": {"name": "node-1"}}
+    assert (await api.post(f"{BINDINGS}?dryRun=All", binding)).status == 201
+    reply = await api.post(BINDINGS, binding)
+    assert (reply.status, reply.json["status"]) == (201, "Success")
+    assert (await api.get(f"{PODS}/a")).json["spec"]["nodeName"] == "node-1"
+    assert (await api.post(BINDINGS, binding)).status == 409
+    assert (await api.get(BINDINGS)).status == 405
+    assert (await api.get("/api/v1")).json["resources"][0] == {
+        "name": "bindings",
+        "singularName": "binding",
+        "namespaced": True,
+        "kind": "Binding",
+        "verbs": ["create"],
+    }
+
+
+@pytest.mark.parametrize(
+    ("metadata", "status"),
+    [
+        ({}, 400),
+        ({"name": "a/b"}, 400),
+        ({"name": "a", "namespace": "b"}, 400),
+        ({"name": "b"}, 404),
+    ],
+)
+async def test_a_binding_must_name_a_pod_of_its_namespace(api, metadata, status):
+    await api.create(PODS, pod("a"))
+    reply = await api.post(BINDINGS, {"metadata": metadata, "target": {"name": "node-1"}})
+    assert reply.status == status
+
+
 async def test_an_unknown_subresource_is_not_found(api: Api) -> None:
     await api.create(PODS, pod("a"))
     assert (await api.get(f"{PODS}/a/nonsense")).status == 404
