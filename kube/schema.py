@@ -36,6 +36,9 @@ _MAY_BE_LEFT_OUT = frozenset(
         ("io.k8s.api.core.v1.LimitRangeSpec", "limits"),
         ("io.k8s.api.core.v1.ScaleIOPersistentVolumeSource", "secretRef"),
         ("io.k8s.api.core.v1.ScaleIOVolumeSource", "secretRef"),
+        # A claim drops a data source of no known kind; the strategies require both in the others.
+        ("io.k8s.api.core.v1.TypedLocalObjectReference", "kind"),
+        ("io.k8s.api.core.v1.TypedLocalObjectReference", "name"),
         ("io.k8s.api.discovery.v1.EndpointSlice", "endpoints"),
         ("io.k8s.api.rbac.v1.ClusterRole", "rules"),
         ("io.k8s.api.rbac.v1.Role", "rules"),

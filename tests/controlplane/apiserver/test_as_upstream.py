@@ -76,3 +76,38 @@ async def test_a_job_without_labels_gets_all_those_of_its_pods(api):
 )
 def test_an_invalid_image_has_no_tag(image, policy):
     assert pull_policy(image) == policy
+
+
+async def test_a_data_source_of_no_known_kind_is_dropped_from_a_claim(api):
+    kind = kinds.PERSISTENT_VOLUME_CLAIM
+    given = smallest(kind)
+    given["spec"]["dataSource"] = {}
+    assert "dataSource" not in (await api.create(kind.path("default"), given))["spec"]
+    given["spec"]["dataSource"] = {"kind": "PersistentVolumeClaim"}
+    reply = await api.post(kind.path("default"), given | {"metadata": {"name": "b"}})
+    assert "spec.dataSource.name: Required value" in reply.json["message"]
+
+
+async def test_a_resource_backend_of_an_ingress_needs_its_kind_and_name(api):
+    given = smallest(kinds.INGRESS) | {"spec": {"defaultBackend": {"resource": {}}}}
+    causes = (await api.post(kinds.INGRESS.path("default"), given)).json["details"]["causes"]
+    assert {each["field"].rpartition(".")[2] for each in causes} == {"kind", "name"}
+
+
+async def test_an_applied_null_leaves_an_owned_probe_without_its_handler(api):
+    path, given = kinds.DEPLOYMENT.path("default", "a"), smallest(kinds.DEPLOYMENT)
+    (container,) = given["spec"]["template"]["spec"]["containers"]
+    container["readinessProbe"] = {"httpGet": {"port": 80}}
+    assert (await api.apply(path, given)).status == 201
+    container["readinessProbe"] = None
+    reply = await api.apply(path, given)
+    assert (reply.status, "must specify a handler type" in reply.json["message"]) == (422, True)
+
+
+async def test_a_negative_grace_period_in_a_template_is_stored_with_a_warning(api):
+    given = smallest(kinds.DEPLOYMENT)
+    given["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = -1
+    reply = await api.post(kinds.DEPLOYMENT.path("default"), given)
+    assert reply.status == 201
+    assert reply.json["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == -1
+    assert "negative values are invalid and will be treated as 1" in reply.headers["Warning"]
