@@ -65,6 +65,7 @@ from podling.controlplane.apiserver.rest.evictions import Evictions
 from podling.controlplane.apiserver.rest.in_flight import InFlight
 from podling.controlplane.apiserver.rest.logs import RestLogs
 from podling.controlplane.apiserver.rest.objects import RestObjects
+from podling.controlplane.apiserver.rest.own_usage import OwnUsage
 from podling.controlplane.apiserver.rest.paths import RestPaths
 from podling.controlplane.apiserver.rest.proxy import RestProxy
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
@@ -447,13 +448,14 @@ class ApiCore:
             TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
         }
         components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
+        shown = self._config.components
+        own = OwnUsage(shown.replica, dependencies.clock) if shown else None
+        usage = ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs, own)
         handlers = {
             BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
             COMPONENT_STATUS: components.handle,
             **{kind: creation(objects, answer) for kind, answer in answers.items()},
-            **dict.fromkeys(
-                MEASURED, ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs).handle
-            ),
+            **dict.fromkeys(MEASURED, usage.handle),
         }
         self.catalogue.replace((), unstored(handlers))
         return RequestHandler(

@@ -18,6 +18,7 @@ from podling.controlplane.apiserver.resources.measured import NODE_METRICS, POD_
 from podling.controlplane.apiserver.rest import rendering
 from podling.controlplane.apiserver.rest.logs import NodeLogs, node_address
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
+from podling.controlplane.apiserver.rest.own_usage import OwnUsage
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists, Page
 from podling.kube.kinds import NODE, POD, Kind
@@ -37,7 +38,10 @@ _UNREADABLE = (AttributeError, LookupError, TypeError, ValueError)
 class ResourceMetrics:
     """`handle` implements `unstored.Handler`."""
 
-    def __init__(self, lists: ObjectLists, catalogue: Catalogue, nodes: NodeLogs) -> None:
+    def __init__(
+        self, lists: ObjectLists, catalogue: Catalogue, nodes: NodeLogs, own: OwnUsage | None = None
+    ) -> None:
+        self._own = own
         self._lists = lists
         self._catalogue = catalogue
         self._nodes = nodes
@@ -54,7 +58,7 @@ class ResourceMetrics:
             summaries = await self._request(
                 [node for node in nodes if meta.name(node) in requested]
             )
-            found = list(_pod_metrics(pods, summaries))
+            found = [*_pod_metrics(pods, summaries), *self._own_metrics(pods)]
         else:
             nodes, revision = await self._select(NODE, "", selected)
             found = list(_node_metrics(nodes, await self._request(nodes)))
@@ -65,6 +69,13 @@ class ResourceMetrics:
         if not found:
             raise errors.NotFound(kind=request.kind, name=request.name)
         return ApiResponse(200, rendering.render_object(request.form, orjson.dumps(found[0])))
+
+    def _own_metrics(self, pods: list[Object]) -> Iterator[Object]:
+        for pod in pods:
+            if self._own is not None and self._own.is_own(pod):
+                yield from _pod_metrics(
+                    [pod], {pod["spec"].get("nodeName"): self._own.summary(pod)}
+                )
 
     async def _select(
         self, kind: Kind, namespace: str, options: ListOptions

@@ -1,12 +1,16 @@
 """metrics.k8s.io: what node agents report, as `kubectl top` and autoscalers read it."""
 
+import asyncio
+from dataclasses import replace
 from typing import Any
 
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.rest.own_usage import OwnUsage, Sample
+from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, PODS, Api, pod, running_api
 
 METRICS = "/apis/metrics.k8s.io/v1beta1"
 TIME = "2026-01-02T03:04:05Z"
@@ -93,6 +97,31 @@ async def test_a_node_reports_only_on_its_own_pods(api: Api) -> None:
     api.node_logs.lines = [orjson.dumps({"pods": pods, "windowSeconds": 15.0})]
     found = (await api.get(f"{METRICS}/pods")).json["items"]
     assert [each["metadata"]["name"] for each in found] == ["own"]
+
+
+async def test_the_server_reports_on_the_pod_that_stands_for_it():
+    components = ReplicaComponents("replica-1", CONFIG.advertised, "podling:0", NOW)
+    path = f"{METRICS}/namespaces/kube-system/pods"
+    async with running_api(config=replace(CONFIG, components=components)) as api:
+        async with asyncio.timeout(PATIENCE):
+            while True:
+                if found := (await api.get(path)).json["items"]:
+                    break
+                await asyncio.sleep(0.005)
+        assert (await api.get(f"{METRICS}/namespaces/default/pods")).json["items"] == []
+    (one,) = found
+    assert one["metadata"]["name"] == "kube-apiserver-replica-1"
+    (container,) = one["containers"]
+    assert container["name"] == "kube-apiserver"
+    assert int(container["usage"]["memory"].removesuffix("Ki")) > 1024
+
+
+def test_the_own_cpu_rate_is_a_mean_that_frequent_requests_do_not_shorten():
+    samples = iter([Sample(0, 0, 1), Sample(20, 10, 1), Sample(25, 10, 1), Sample(40, 12, 1)])
+    own = OwnUsage("replica-1", lambda: NOW, lambda: next(samples))
+    summaries = [own.summary({"metadata": {"uid": "1"}}) for _ in range(3)]
+    rates = [(one["windowSeconds"], one["pods"][0]["cpu"]["usageNanoCores"]) for one in summaries]
+    assert rates == [(20, 500_000_000), (25, 400_000_000), (20, 100_000_000)]
 
 
 async def test_discovery_lists_it(api: Api) -> None:
