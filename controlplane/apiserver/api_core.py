@@ -75,7 +75,7 @@ from podling.controlplane.apiserver.rest.reviews import Reviews
 from podling.controlplane.apiserver.rest.streams import RestStreams
 from podling.controlplane.apiserver.rest.subresources import RestSubresources
 from podling.controlplane.apiserver.rest.token_requests import TokenRequests, TokenReviews
-from podling.controlplane.apiserver.rest.unstored import creation
+from podling.controlplane.apiserver.rest.unstored import Handler, creation
 from podling.controlplane.apiserver.server_leases import (
     component_pods,
     endpoints_plan,
@@ -451,7 +451,7 @@ class ApiCore:
         shown = self._config.components
         own = OwnUsage(shown.replica, dependencies.clock) if shown else None
         usage = ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs, own)
-        handlers = {
+        handlers: dict[Kind, Handler] = {
             BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
             COMPONENT_STATUS: components.handle,
             **{kind: creation(objects, answer) for kind, answer in answers.items()},

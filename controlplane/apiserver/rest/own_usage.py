@@ -3,6 +3,7 @@
 No kubelet runs that pod, so no node reports on it.
 """
 
+import asyncio
 import contextlib
 import mmap
 import time
@@ -11,7 +12,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.apiserver.server_leases import component_pods
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 
@@ -24,7 +24,7 @@ class Sample(NamedTuple):
     """The counters of a process at one moment."""
 
     seconds: float
-    """On a monotonic clock."""
+    """On the event loop's clock."""
     cpu_seconds: float
     resident_bytes: int
 
@@ -34,7 +34,8 @@ def sample_process() -> Sample:
     pages = 0
     with contextlib.suppress(OSError):
         pages = int(Path("/proc/self/statm").read_text().split()[1])
-    return Sample(time.monotonic(), time.process_time(), pages * mmap.PAGESIZE)
+    now = asyncio.get_running_loop().time()
+    return Sample(now, time.process_time(), pages * mmap.PAGESIZE)
 
 
 class OwnUsage:
@@ -43,7 +44,7 @@ class OwnUsage:
     def __init__(
         self, replica: str, clock: WallClock, sample: Callable[[], Sample] = sample_process
     ) -> None:
-        self._key = meta.join_key(component_pods.NAMESPACE, f"{COMPONENT}-{replica}")
+        self._key = meta.join_key("kube-system", f"{COMPONENT}-{replica}")
         self._clock = clock
         self._sample = sample
         self._older = self._newer = sample()
