@@ -181,7 +181,8 @@ def prune(merged: Object, last: FieldSet, owned: FieldSet, schema: Schema) -> Ob
     """Remove what a manager applied the last time (`last`) and no manager owns any more.
 
     `owned` is all that any manager owns now, the new configuration included. A struct without
-    owners goes with all that is in it, defaults included.
+    owners goes with all that is in it, defaults included. An owned map or list that loses its
+    last entry becomes null, as upstream: a built-in kind drops it, and a custom one validates it.
     """
     left: Object = _prune(merged, last, owned, schema.root, schema.find)
     return left
@@ -210,9 +211,11 @@ def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find
         if type(child) in SCALARS:
             continue
         rest = _prune(child, mine, theirs, inner.fields.get(name, inner.rest), find)
-        if rest or field_sets.has_self(theirs):
+        if rest or rest is child:
             left[name] = rest
-        elif rest is not child:
+        elif field_sets.has_self(theirs):
+            left[name] = None
+        else:
             del left[name]
     if len(left) == len(inner.values) and all(left[name] is inner.values[name] for name in left):
         return value

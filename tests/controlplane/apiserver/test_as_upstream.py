@@ -5,7 +5,13 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects.pod_defaults import pull_policy
 from tests.controlplane.apiserver.api import CONFIG_MAPS, config_map
-from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS, crontab, define
+from tests.controlplane.apiserver.custom_resources.definitions import (
+    CRONTABS,
+    crontab,
+    define,
+    definition,
+    version,
+)
 from tests.controlplane.apiserver.smallest import smallest
 
 
@@ -111,3 +117,28 @@ async def test_a_negative_grace_period_in_a_template_is_stored_with_a_warning(ap
     assert reply.status == 201
     assert reply.json["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == -1
     assert "negative values are invalid and will be treated as 1" in reply.headers["Warning"]
+
+
+async def test_a_map_of_a_custom_resource_that_its_owner_empties_becomes_null(api):
+    spec = {"type": "object", "additionalProperties": {"type": "string"}}
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+    await define(api, definition(version(schema=schema, subresources={})))
+    path, given = f"{CRONTABS}/a", crontab(k="v")
+    given["metadata"] |= {"labels": {"k": "v"}, "annotations": {"k": "v"}}
+    assert (await api.apply(path, given)).status == 201
+    reply = await api.apply(path, given | {"spec": {}})
+    assert (reply.status, "must be of type object" in reply.json["message"]) == (422, True)
+    given["metadata"] |= {"labels": {}, "annotations": {}}
+    reply = await api.apply(path, given)
+    assert reply.status == 200
+    assert not {"labels", "annotations"} & reply.json["metadata"].keys()
+
+
+async def test_a_struct_of_a_built_in_kind_that_its_owner_empties_is_dropped(api):
+    path, given = kinds.DEPLOYMENT.path("default", "a"), smallest(kinds.DEPLOYMENT)
+    (container,) = given["spec"]["template"]["spec"]["containers"]
+    container["env"] = [{"name": "E", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
+    assert (await api.apply(path, given)).status == 201
+    container["env"] = [{"name": "E", "valueFrom": {}, "value": "x"}]
+    (stored,) = (await api.apply(path, given)).json["spec"]["template"]["spec"]["containers"]
+    assert stored["env"] == [{"name": "E", "value": "x"}]

@@ -226,7 +226,7 @@ def sequences(seed: int, count: int) -> Iterator[list[Step]]:
                     process.stdin.flush()
                     answer = json.loads(process.stdout.readline())
                     steps.append({**step, "answer": comparable(answer)})
-                    # Ours, because it is without the nulls that upstream leaves behind.
+                    # Ours, because the tests replay the steps from it.
                     live = stored(ours(live, step), live)
                 yield steps
 

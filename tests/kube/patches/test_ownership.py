@@ -82,7 +82,7 @@ def test_what_its_only_owner_leaves_out_is_gone(first: Object, second: Object) -
     fresh = apply(None, second, "me")
     # Only the order of items may tell of what was there before.
     assert fields_of(live, "me") == fields_of(fresh, "me")
-    assert live["spec"].keys() == second.keys()
+    assert (live["spec"] or {}).keys() == second.keys()
 
 
 @given(SPECS, SPECS, SPECS)

@@ -139,8 +139,8 @@ def test_the_order_of_a_merged_list(live: str, applied: str, expected: str) -> N
          {"f:parts": {KEY_B: {".": {}, "f:name": {}}}},
          {"f:color": {}, "f:parts": {KEY_A: {".": {}}, KEY_B: {"f:size": {}}}},
          {"color": "x", "parts": [A]}),
-        # What somebody wants empty stays empty.
-        ({"labels": {"a": "1"}}, {"f:labels": {"f:a": {}}}, {"f:labels": {}}, {"labels": {}}),
+        # An owned map that loses its last entry becomes null.
+        ({"labels": {"a": "1"}}, {"f:labels": {"f:a": {}}}, {"f:labels": {}}, {"labels": None}),
     ],
 )  # fmt: skip
 def test_prune(spec: Spec, last: Spec, owned: Spec, expected: Spec) -> None:
