@@ -243,7 +243,7 @@ async def test_an_informer_asked_for_later_is_followed_too(client: Client, rng: 
     factory = InformerFactory(client, rng)
     await factory.start()
     await make(client, "a")
-    informer = factory.informer(kinds.CONFIG_MAP)
+    informer = factory.informer(kinds.CONFIG_MAP, namespace="default")
     async with asyncio.timeout(PATIENCE):
         await informer.wait_synced()
     assert informer.keys() == ["default/a"]

@@ -185,7 +185,9 @@ async def test_a_watch_sends_the_state_and_what_follows(admin: Client) -> None:
 
 
 async def test_a_watch_ends_in_time(admin: Client, api: Api) -> None:
-    request = cluster_pb2.WatchRequest(kind=CONFIG_MAP, resource_version="1", timeout_seconds=1)
+    request = cluster_pb2.WatchRequest(
+        kind=CONFIG_MAP, namespace="default", resource_version="1", timeout_seconds=1
+    )
     async with asyncio.timeout(PATIENCE):
         assert [event async for event in admin.objects.Watch(request)] == []
     assert api.core.cache.watch_count() == 0

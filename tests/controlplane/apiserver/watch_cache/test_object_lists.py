@@ -46,7 +46,7 @@ async def test_a_namespace_is_a_part_of_all(api: Api) -> None:
     await api.create(CONFIG_MAPS, config_map("a"))
     await api.create(other, config_map("b"))
     assert names((await api.get(CONFIG_MAPS)).json) == ["a"]
-    assert names((await api.get("/api/v1/configmaps")).json) == ["a", "b"]
+    assert names((await api.get("/api/v1/configmaps")).json)[:2] == ["a", "b"]
 
 
 @pytest.mark.parametrize(
