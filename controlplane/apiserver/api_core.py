@@ -11,7 +11,7 @@ from functools import partial
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver import bootstrap, cluster_dns
+from podling.controlplane.apiserver import bootstrap, cluster_dns, published_objects
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import (
@@ -55,7 +55,7 @@ from podling.controlplane.apiserver.registry.storage_plugins import (
     StorageObjectInUseProtection,
 )
 from podling.controlplane.apiserver.registry.write_hooks import Hooks
-from podling.controlplane.apiserver.resources.built_in import built_in, unstored
+from podling.controlplane.apiserver.resources.built_in import BINDING, built_in, unstored
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.measured import MEASURED
 from podling.controlplane.apiserver.resources.record import Resource
@@ -65,6 +65,7 @@ from podling.controlplane.apiserver.rest.evictions import Evictions
 from podling.controlplane.apiserver.rest.in_flight import InFlight
 from podling.controlplane.apiserver.rest.logs import RestLogs
 from podling.controlplane.apiserver.rest.objects import RestObjects
+from podling.controlplane.apiserver.rest.own_usage import OwnUsage
 from podling.controlplane.apiserver.rest.paths import RestPaths
 from podling.controlplane.apiserver.rest.proxy import RestProxy
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
@@ -74,7 +75,7 @@ from podling.controlplane.apiserver.rest.reviews import Reviews
 from podling.controlplane.apiserver.rest.streams import RestStreams
 from podling.controlplane.apiserver.rest.subresources import RestSubresources
 from podling.controlplane.apiserver.rest.token_requests import TokenRequests, TokenReviews
-from podling.controlplane.apiserver.rest.unstored import creation
+from podling.controlplane.apiserver.rest.unstored import Handler, creation
 from podling.controlplane.apiserver.server_leases import (
     component_pods,
     endpoints_plan,
@@ -182,7 +183,7 @@ class ApiCore:
         self._bootstrap = Bootstrap(
             self.registry,
             self.catalogue,
-            lambda *where: self._lookup_cached(*where) is not None,
+            self._lookup_cached,
             new,
             self._first_objects(),
             self._default_policy(new).ensure,
@@ -390,6 +391,9 @@ class ApiCore:
             *bootstrap.flow_control(),
             *bootstrap.storage_classes(),
             bootstrap.service_network(self._config.service_range),
+            *published_objects.client_ca(self._config.client_ca),
+            published_objects.token_tracking(self._dependencies.clock()),
+            *published_objects.api_services(),
         ]
 
     def _lookup_cached(self, resource: Resource, namespace: str, name: str) -> KeyValue | None:
@@ -421,7 +425,6 @@ class ApiCore:
 
     def _handler(self) -> RequestHandler:
         dependencies = self._dependencies
-        nodes, node_kind = dependencies.node_logs, self.catalogue.of(NODE)
         objects = RestObjects(
             self.registry, self.lists, self.watches, dependencies.clock, self.heavy, self.access
         )
@@ -439,16 +442,20 @@ class ApiCore:
             dependencies.store,
             self._config.podling_version,
         )
-        logs = RestLogs(self.registry, nodes, node_kind)
+        subresources = self._subresources(objects)
         answers = {
             **Reviews(self.access).answers,
             TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
         }
         components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
-        handlers = {
+        shown = self._config.components
+        own = OwnUsage(shown.replica, dependencies.clock) if shown else None
+        usage = ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs, own)
+        handlers: dict[Kind, Handler] = {
+            BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
             COMPONENT_STATUS: components.handle,
             **{kind: creation(objects, answer) for kind, answer in answers.items()},
-            **dict.fromkeys(MEASURED, ResourceMetrics(self.lists, self.catalogue, nodes).handle),
+            **dict.fromkeys(MEASURED, usage.handle),
         }
         self.catalogue.replace((), unstored(handlers))
         return RequestHandler(
@@ -456,22 +463,23 @@ class ApiCore:
             self.access,
             self.in_flight,
             objects,
-            RestSubresources(
-                self.registry,
-                objects,
-                logs,
-                RestStreams(self.registry, nodes, node_kind),
-                RestProxy(
-                    self.registry, self.lists, self.catalogue, nodes, dependencies.rng, self.heavy
-                ),
-                TokenRequests(
-                    self.registry, self._cached, self.catalogue, self.authentication.tokens
-                ),
-                Evictions(self.registry, self.lists, self.catalogue),
-            ),
+            subresources,
             handlers,
             paths,
             Responses(self.heavy, dependencies.ids, self.metrics.observe),
+        )
+
+    def _subresources(self, objects: RestObjects) -> RestSubresources:
+        registry, catalogue, rng = self.registry, self.catalogue, self._dependencies.rng
+        nodes, node_kind = self._dependencies.node_logs, catalogue.of(NODE)
+        return RestSubresources(
+            registry,
+            objects,
+            RestLogs(registry, nodes, node_kind),
+            RestStreams(registry, nodes, node_kind),
+            RestProxy(registry, self.lists, catalogue, nodes, rng, self.heavy),
+            TokenRequests(registry, self._cached, catalogue, self.authentication.tokens),
+            Evictions(registry, self.lists, catalogue),
         )
 
     def _metrics_text(self) -> bytes:

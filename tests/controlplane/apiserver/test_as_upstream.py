@@ -5,7 +5,13 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects.pod_defaults import pull_policy
 from tests.controlplane.apiserver.api import CONFIG_MAPS, config_map
-from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS, crontab, define
+from tests.controlplane.apiserver.custom_resources.definitions import (
+    CRONTABS,
+    crontab,
+    define,
+    definition,
+    version,
+)
 from tests.controlplane.apiserver.smallest import smallest
 
 
@@ -76,3 +82,63 @@ async def test_a_job_without_labels_gets_all_those_of_its_pods(api):
 )
 def test_an_invalid_image_has_no_tag(image, policy):
     assert pull_policy(image) == policy
+
+
+async def test_a_data_source_of_no_known_kind_is_dropped_from_a_claim(api):
+    kind = kinds.PERSISTENT_VOLUME_CLAIM
+    given = smallest(kind)
+    given["spec"]["dataSource"] = {}
+    assert "dataSource" not in (await api.create(kind.path("default"), given))["spec"]
+    given["spec"]["dataSource"] = {"kind": "PersistentVolumeClaim"}
+    reply = await api.post(kind.path("default"), given | {"metadata": {"name": "b"}})
+    assert "spec.dataSource.name: Required value" in reply.json["message"]
+
+
+async def test_a_resource_backend_of_an_ingress_needs_its_kind_and_name(api):
+    given = smallest(kinds.INGRESS) | {"spec": {"defaultBackend": {"resource": {}}}}
+    causes = (await api.post(kinds.INGRESS.path("default"), given)).json["details"]["causes"]
+    assert {each["field"].rpartition(".")[2] for each in causes} == {"kind", "name"}
+
+
+async def test_an_applied_null_leaves_an_owned_probe_without_its_handler(api):
+    path, given = kinds.DEPLOYMENT.path("default", "a"), smallest(kinds.DEPLOYMENT)
+    (container,) = given["spec"]["template"]["spec"]["containers"]
+    container["readinessProbe"] = {"httpGet": {"port": 80}}
+    assert (await api.apply(path, given)).status == 201
+    container["readinessProbe"] = None
+    reply = await api.apply(path, given)
+    assert (reply.status, "must specify a handler type" in reply.json["message"]) == (422, True)
+
+
+async def test_a_negative_grace_period_in_a_template_is_stored_with_a_warning(api):
+    given = smallest(kinds.DEPLOYMENT)
+    given["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = -1
+    reply = await api.post(kinds.DEPLOYMENT.path("default"), given)
+    assert reply.status == 201
+    assert reply.json["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == -1
+    assert "negative values are invalid and will be treated as 1" in reply.headers["Warning"]
+
+
+async def test_a_map_of_a_custom_resource_that_its_owner_empties_becomes_null(api):
+    spec = {"type": "object", "additionalProperties": {"type": "string"}}
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+    await define(api, definition(version(schema=schema, subresources={})))
+    path, given = f"{CRONTABS}/a", crontab(k="v")
+    given["metadata"] |= {"labels": {"k": "v"}, "annotations": {"k": "v"}}
+    assert (await api.apply(path, given)).status == 201
+    reply = await api.apply(path, given | {"spec": {}})
+    assert (reply.status, "must be of type object" in reply.json["message"]) == (422, True)
+    given["metadata"] |= {"labels": {}, "annotations": {}}
+    reply = await api.apply(path, given)
+    assert reply.status == 200
+    assert not {"labels", "annotations"} & reply.json["metadata"].keys()
+
+
+async def test_a_struct_of_a_built_in_kind_that_its_owner_empties_is_dropped(api):
+    path, given = kinds.DEPLOYMENT.path("default", "a"), smallest(kinds.DEPLOYMENT)
+    (container,) = given["spec"]["template"]["spec"]["containers"]
+    container["env"] = [{"name": "E", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
+    assert (await api.apply(path, given)).status == 201
+    container["env"] = [{"name": "E", "valueFrom": {}, "value": "x"}]
+    (stored,) = (await api.apply(path, given)).json["spec"]["template"]["spec"]["containers"]
+    assert stored["env"] == [{"name": "E", "value": "x"}]
