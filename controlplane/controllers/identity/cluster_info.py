@@ -3,9 +3,6 @@
 Every client may read it. One that holds a token can verify the CA in it: it is signed with each
 token's secret (RFC 7515, with the payload left out). Source: the Kubernetes document
 "Authenticating with Bootstrap Tokens", section "ConfigMap Signing".
-
-`kube-system/extension-apiserver-authentication` tells aggregated API servers which authority
-signs the certificates of its users.
 """
 
 import base64
@@ -25,7 +22,6 @@ from podling.kube.objects.meta import Object
 NAMESPACE, NAME = "kube-public", "cluster-info"
 SYSTEM = "kube-system"
 SECRET_TYPE = "bootstrap.kubernetes.io/token"
-EXTENSION = "extension-apiserver-authentication"
 KUBECONFIG = "kubeconfig"
 SIGNATURE_PREFIX = "jws-kubeconfig-"
 
@@ -72,7 +68,7 @@ def end_of(secret: Object) -> float:
 
 
 class ClusterInfoController:
-    """Reconciles the two ConfigMaps, and deletes bootstrap tokens whose time is over."""
+    """Reconciles the ConfigMap, and deletes bootstrap tokens whose time is over."""
 
     name = "cluster-info"
 
@@ -81,7 +77,6 @@ class ClusterInfoController:
         self._client = context.client
         self._clock = context.clock
         self._content = kubeconfig(server, ca)
-        self._client_ca = {"client-ca-file": ca}
         self._config_maps = context.informers.informer(kinds.CONFIG_MAP)
         self._tokens = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
@@ -89,7 +84,6 @@ class ClusterInfoController:
         self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
         self._subscriptions = Subscriptions()
         self._key = meta.join_key(NAMESPACE, NAME)
-        self._extension_key = meta.join_key(SYSTEM, EXTENSION)
 
     async def start(self) -> None:
         await self._subscriptions.add(self._config_maps, self._changed)
@@ -105,7 +99,7 @@ class ClusterInfoController:
         await self._reconciler.stop()
 
     def _changed(self, key: str) -> None:
-        if key in (self._key, self._extension_key):
+        if key == self._key:
             self._reconciler.enqueue(self._key)
 
     async def _reconcile(self, key: str) -> Result:
@@ -115,8 +109,6 @@ class ClusterInfoController:
             if end_of(secret) <= now:
                 await self._delete(secret)
         await self._publish(self._key, signed(self._content, tokens, now))
-        extension = self._config_maps.get(self._extension_key) or {}
-        await self._publish(self._extension_key, (extension.get("data") or {}) | self._client_ca)
         ends = [end for secret in tokens if now < (end := end_of(secret)) < float("inf")]
         return RequeueAfter(min(ends) - now) if ends else DONE
 

@@ -53,17 +53,6 @@ async def test_the_cluster_is_told_and_signed(cluster: World) -> None:
     assert data[f"jws-kubeconfig-{ID}"] == cluster_info.signature(data["kubeconfig"], ID, SECRET)
 
 
-async def test_servers_that_extend_the_api_learn_who_signs_its_users(cluster: World) -> None:
-    name, where = "extension-apiserver-authentication", "kube-system"
-
-    async def is_there() -> bool:
-        return not await cluster.gone(kinds.CONFIG_MAP, name, where)
-
-    await cluster.until("the ConfigMap", is_there)
-    found = await cluster.get(kinds.CONFIG_MAP, name, where)
-    assert found["data"] == {"client-ca-file": "-----BEGIN CERTIFICATE-----\n"}
-
-
 async def test_a_token_whose_time_is_over_goes(cluster: World) -> None:
     old = token(expiration="2020-01-01T00:00:00Z")
     await cluster.make(kinds.SECRET, old, namespace="kube-system")
