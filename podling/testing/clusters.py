@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from podling import version
 from podling.aiokit import ids
 from podling.launcher.cluster_spec import ClusterSpec
 from podling.launcher.errors import LauncherError
@@ -67,6 +68,8 @@ class Clusters:
             self._write = None
 
     def _make(self, spec: ClusterSpec) -> TestCluster:
+        # In a checkout this runs git. Nothing would remove the directory if we were killed then.
+        version.current()
         # Short, because sockets live below it.
         root = Path(tempfile.mkdtemp(prefix="podling-"))
         launcher = LocalCluster(Layout.at(root), ids.system_rng(), _quiet)

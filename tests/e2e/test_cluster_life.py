@@ -15,6 +15,8 @@ from pathlib import Path
 import pytest
 
 from podling.launcher import cluster_file
+from podling.launcher.forking import process_lock
+from podling.launcher.layout import Layout
 from podling.node.runtime.shim import process_table
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
@@ -176,7 +178,13 @@ def test_a_cluster_that_is_being_started_ends_with_its_pytest(
     tmp_path: Path, sent: signal.Signals
 ) -> None:
     with inner_pytest(tmp_path, "def test_it(podling_cluster): pass\n") as (inner, clusters):
-        eventually(lambda: len(clusters.processes()) > 1, 120, lambda: "the fork server")
+
+        def has_fork_server() -> bool:
+            # The log exists once a warm server's child knows that it is wanted.
+            logs = clusters.root.glob("*/logs/forkserver.log")
+            return any(process_lock.holder(Layout(x.parents[1]).lock("forkserver")) for x in logs)
+
+        eventually(has_fork_server, 120, lambda: "the fork server")
         inner.send_signal(sent)
         inner.communicate(timeout=120)
     clusters.wait_until_gone()
