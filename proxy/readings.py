@@ -20,7 +20,18 @@ class Readings(Generic[T]):
         self._reader = reader
         self._values: dict[str, T] = {}
         self._changed: dict[str, None] = {}
-        informer.subscribe(self._changed.setdefault)
+        informer.subscribe(self._note)
+
+    def __contains__(self, key: str) -> bool:
+        """Whether something is kept about the object."""
+        return key in self._values or key in self._changed
+
+    def _note(self, key: str) -> None:
+        if self._informer.resource_version(key):
+            self._changed[key] = None
+        else:  # At once, because `current` may not be called for months: DNS waits for a query.
+            self._changed.pop(key, None)
+            self._values.pop(key, None)
 
     def current(self) -> list[T]:
         for key in self._changed:

@@ -21,3 +21,20 @@ async def test_each_state_of_an_object_is_read_once(api):
     finally:
         await informers.stop()
     assert [name for name in read if name.endswith("abcde")] == ["a-abcde", "b-abcde", "c-abcde"]
+
+
+async def test_nothing_is_kept_of_deleted_objects_while_nobody_reads(api):
+    client = Client(api, user_agent="test")
+    informers = InformerFactory(client, Random(0))
+    slices = informers.informer(kinds.ENDPOINT_SLICE)
+    readings = Readings(slices, meta.name)
+    await informers.start()
+    try:
+        stored = endpoint_slice([], "a")
+        await api.store(kinds.ENDPOINT_SLICE, stored)
+        await until(lambda: slices.resource_version(meta.key(stored)), "the slice")
+        assert meta.key(stored) in readings
+        await client.delete(kinds.ENDPOINT_SLICE, meta.name(stored), meta.namespace(stored))
+        await until(lambda: meta.key(stored) not in readings, "the slice to be forgotten")
+    finally:
+        await informers.stop()
