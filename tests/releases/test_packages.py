@@ -112,10 +112,11 @@ def test_pip_installs_it_for_the_python_of_the_system(wheel, tmp_path, source):
     usable = Path(SYSTEM_PYTHON).exists() and not subprocess.call(check)
     run(SYSTEM_PYTHON if usable else sys.executable, "-m", "venv", tmp_path / "venv")
     python = tmp_path / "venv/bin/python"
-    url = wheel.as_uri() if source == "wheel" else f"git+{ROOT.as_uri()}"
+    url = wheel.as_uri() if source == "wheel" else f"git+file://localhost{ROOT}"
     run(python, "-m", "pip", "install", "-c", ROOT / "constraints.txt", f"podling[kubectl] @ {url}")
     runs_a_pod(python, tmp_path)
-    made_images.write_layout(tmp_path / "layout", {"a:1": made_images.image([])})
+    image = made_images.image([made_images.layer({"file": b"content"})])
+    made_images.write_layout(tmp_path / "layout", {"a:1": image})
     run("tar", "-cf", "image.tar", "-C", "layout", ".", cwd=tmp_path)
     load = ("--dir", "c", "image", "load", "image.tar")
     assert "a:1" in run(python, "-m", "podling", *load, cwd=tmp_path)
