@@ -298,7 +298,9 @@ def _set_conditions(
                 listed, end.final, "True", end.reason, end.message, now
             )
             if end.final == COMPLETE:
-                status["completionTime"] = timestamps.format_time(now)
+                # The clock may have been set back, and the API refuses an end before the start.
+                started = status.get("startTime") or ""
+                status["completionTime"] = max(timestamps.format_time(now), started)
     elif job["spec"].get("suspend"):
         text = "Job suspended"
         listed = conditions.set_condition(listed, SUSPENDED, "True", "JobSuspended", text, now)
