@@ -82,4 +82,4 @@ class ContainerRecord:
     image_volumes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Mount point -> the layers of the image that is mounted there."""
     program_paths: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """Of a mapped image: the first word of a command -> the words that replace it."""
+    """Maps the first word of a command to the words that replace it, for a mapped image."""

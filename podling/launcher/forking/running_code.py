@@ -30,7 +30,7 @@ class Code:
 
 
 UNRECORDED = Code("0.1.0", 7)
-"""Of the releases before 0.2, which wrote no such file."""
+"""The code of a process without such a file: the releases before 0.2 wrote none."""
 
 
 def installed() -> Code:
