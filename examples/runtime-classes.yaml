@@ -1,4 +1,4 @@
-# Lets a pod choose its isolation level, as in `runtimeClassName: sandboxed` (docs/PODS.md).
+# Lets a pod choose its isolation level, as in `runtimeClassName: sandboxed` (docs/reference/pods.md).
 apiVersion: node.k8s.io/v1
 kind: RuntimeClass
 metadata: {name: container}

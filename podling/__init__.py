@@ -1,8 +1,8 @@
 """Podling: a Kubernetes that you pip install.
 
 The repository's top-level directories are linked into this package, so
-`podling.controlplane.raft` is `controlplane/raft/` in the checkout. `docs/ARCHITECTURE.md` has the
-picture.
+`podling.controlplane.raft` is `controlplane/raft/` in the checkout.
+`docs/internals/architecture.md` has the picture.
 """
 
 import importlib

@@ -2,5 +2,5 @@
 
 `pod_network` is the seam that the runtime uses; `router` and `firewall` are what a cluster adds to
 a machine as root; `kernel` speaks netlink; `peers` connects machines, and alone knows Kubernetes.
-Services and names are not here (`podling.proxy`). See `docs/NETWORK.md`.
+Services and names are not here (`podling.proxy`). See `docs/reference/network.md`.
 """

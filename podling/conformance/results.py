@@ -8,7 +8,7 @@ from typing import Any, Final
 import pytest
 
 LEVELS: Final = "ACSPWRN"
-"""What a test needs of a cluster, from the least: docs/CONFORMANCE.md."""
+"""What a test needs of a cluster, from the least: docs/reference/conformance.md."""
 TOTAL: Final = "total"
 
 

@@ -1,7 +1,7 @@
 """Thousands of nodes in one process: the real kubelet, each on a runtime in memory.
 
 Their pods are admitted, started, reported and deleted as on any node, but nothing runs. All
-kubelets share one client, and one watch of each kind. See docs/decisions/0034-hollow-nodes.md.
+kubelets share one client, and one watch of each kind.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Style as a test: lengths, names, charters, leftovers. `docs/HACKING.md` tells the rules."""
+"""Checks the style rules of `docs/internals/contributing.md`: lengths, names and docstrings."""
 
 import ast
 import subprocess

@@ -1,4 +1,4 @@
-"""docs/MACHINES.md, word for word."""
+"""docs/guide/machines.md, word for word."""
 
 import re
 from functools import partial
@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
 
-GUIDE = (Path(__file__).parents[2] / "docs" / "MACHINES.md").read_text()
+GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """Lists the public surface of the Podling that this Python imports, one line for each item.
 
 Run as a program by the Python of a release, so it imports nothing of the tests.
-`docs/COMPATIBILITY.md` says what is public.
+`docs/reference/compatibility.md` says what is public.
 """
 
 import ast

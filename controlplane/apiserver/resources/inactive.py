@@ -1,6 +1,6 @@
 """Kinds that are stored and checked while nothing acts on them yet, each with the reason.
 
-Creating one returns a warning. `docs/KINDS.md` has the same list for people.
+Creating one returns a warning. `docs/reference/kinds.md` has the same list for people.
 """
 
 from collections.abc import Mapping

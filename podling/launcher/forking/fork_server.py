@@ -1,7 +1,6 @@
 """The fork server: a process that imported everything once and forks the cluster's processes.
 
-A process forked from it serves within milliseconds and shares its memory (`docs/decisions/`
-has the figures). It holds the shared API listener, so that a killed replica costs a new
+A process forked from it serves within milliseconds and shares its memory. It holds the shared API listener, so that a killed replica costs a new
 connection nothing: the others accept from the same queue. When none is left, clients are refused.
 
 It never starts an event loop, a thread or a gRPC channel, because none of them survives a fork. It

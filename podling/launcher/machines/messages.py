@@ -90,7 +90,7 @@ class Report:
     unbound_ports: tuple[int, ...] = ()
     """Its TCP ports for other machines on which nothing listens, as while it starts."""
     cluster_version: int = 0
-    """As its store has it (`docs/decisions/0007`); 0 if it has none, or that does not answer."""
+    """The cluster version in its store; 0 if it has no store, or the store does not respond."""
 
 
 def version_skew(ours: str, theirs: str) -> int:

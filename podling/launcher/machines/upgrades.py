@@ -2,7 +2,7 @@
 
 Replicas go first, so that no kubelet is newer than an API server (Kubernetes' version skew policy);
 of them the leader last, so that leadership moves once. The store's cluster version follows by
-itself when the last replica is new (`docs/decisions/0007`).
+itself when the last replica is new.
 """
 
 from collections.abc import Iterator

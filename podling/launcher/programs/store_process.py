@@ -1,7 +1,6 @@
 """The process of one replica's store: Raft, the log, the keys, and nothing else.
 
-It is apart from the API server so that consensus does not wait for whatever clients ask there
-(`docs/decisions/`, "The store has a process of its own").
+It is apart from the API server so that consensus does not wait for whatever clients ask there.
 """
 
 from pathlib import Path

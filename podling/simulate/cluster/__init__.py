@@ -2,5 +2,4 @@
 
 A scenario acts as a `user` of a `world`. `runs` carries it out once without faults, and then with
 the `faults` of a seed: the same objects must be created, and the same `end_state` reached.
-See docs/decisions/0035-controllers-in-simulation.md.
 """

@@ -2,7 +2,7 @@ from pathlib import Path
 
 from podling.controlplane.apiserver.resources import inactive
 
-DOCUMENT = Path(__file__).resolve().parents[4] / "docs" / "KINDS.md"
+DOCUMENT = Path(__file__).resolve().parents[4] / "docs/reference/kinds.md"
 
 
 def test_the_document_lists_what_nothing_acts_on_and_why() -> None:
