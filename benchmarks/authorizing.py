@@ -12,13 +12,13 @@ import time
 
 from measuring import Goal, report
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, AuthorizerChain
-from podling.controlplane.apiserver.access.bootstrap_policy import policy
-from podling.controlplane.apiserver.access.node_authorizer import NodeAuthorizer
-from podling.controlplane.apiserver.access.node_graph import NodeGraph
-from podling.controlplane.apiserver.access.rbac import GROUP, RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import Attributes, AuthorizerChain
+from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
+from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
+from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
+from podling.controlplane.apiserver.authorization.rbac import GROUP, RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects.meta import Object
 
 DECISIONS = 2_000
@@ -70,8 +70,8 @@ def main() -> None:
     index.load([*policy.objects(), *map(binding, range(options.bindings))])
     graph.load(map(pod, range(5_000)))
     chain = AuthorizerChain({"node": NodeAuthorizer(graph), "rbac": RbacAuthorizer(index)})
-    known = (authn.AUTHENTICATED,)
-    node = User("system:node:n-1", (authn.NODES, *known))
+    known = (users.AUTHENTICATED,)
+    node = User("system:node:n-1", (users.NODES, *known))
     for what, attributes in {
         "a user, allowed in a namespace": asked(User("user-51", known), "create", "pods"),
         "a member of 20 groups, refused": asked(

@@ -22,8 +22,8 @@ from dataclasses import dataclass
 import uvloop
 from measuring import Goal, cpu_seconds, fresh_cluster, memory, report
 
-from podling.launcher.layout import ADMIN
-from podling.launcher.tls import client_context
+from podling.cluster.layout import ADMIN
+from podling.cluster.tls import client_context
 from podling.testing.cluster import TestCluster
 
 SECONDS = Goal(10, "s")  # after which Go's clients give a handshake up

@@ -22,15 +22,15 @@ import uvloop
 from measuring import Goal, fresh_cluster, report
 
 from podling.aiokit.tasks import TaskSet
+from podling.cluster.layout import ADMIN
+from podling.cluster.timings import PROFILES
+from podling.cluster.tls import client_context
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.launcher import status
-from podling.launcher.layout import ADMIN
-from podling.launcher.timings import PROFILES
-from podling.launcher.tls import client_context
 from podling.testing.cluster import TestCluster
 
 ELECTIONS = 1.45

@@ -25,11 +25,11 @@ from prometheus_client import CollectorRegistry
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.ids import random_uuid
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, MASTERS, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
+from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiRequest
-from podling.controlplane.apiserver.rest.pipe import Pipe
+from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.simulate.memory_storage import MemoryStorage
 
 HELD = Goal(10, "ms")

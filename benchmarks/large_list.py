@@ -19,13 +19,13 @@ import uvloop
 from measuring import Goal, ProcessorTime, fresh_cluster, patient_client, report
 
 from podling.aiokit import ids
+from podling.cluster.cluster_file import store_of
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import Put
 from podling.kube.client.client import Client
 from podling.kube.kinds import POD
 from podling.kube.objects.meta import Object
-from podling.launcher.cluster_file import store_of
-from podling.launcher.storage_socket.storage_client import StorageClient
+from podling.programs.adapters.storage_socket.storage_client import StorageClient
 from podling.testing.cluster import TestCluster
 
 MEMORY = Goal(1500, "MB")

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from podling.cluster.layout import ADMIN
+from podling.cluster.tls import replicas_transport
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransportConfig
-from podling.launcher.layout import ADMIN
-from podling.launcher.tls import replicas_transport
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 

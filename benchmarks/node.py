@@ -21,15 +21,15 @@ import uvloop
 from measuring import Goal, fresh_cluster, memory, patient_client, report
 
 from podling.aiokit.tasks import TaskSet
+from podling.cluster import tls
+from podling.cluster.cluster_file import shim_of
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import ADMIN
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.encoding.watch_frames import DELETED
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
-from podling.launcher import tls
-from podling.launcher.cluster_file import shim_of
-from podling.launcher.images import ImageTable
-from podling.launcher.layout import ADMIN
 from podling.testing.cluster import TestCluster
 
 STARTED = {"process": Goal(50, "ms"), "sandboxed": Goal(100, "ms"), "container": Goal(150, "ms")}

@@ -27,13 +27,13 @@ from pathlib import Path
 import uvloop
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.replica.replica import Replica
 from podling.controlplane.wal.disk import OsDisk
-from podling.launcher.certificates import Authority, Subject
 
 COMMAND = bytes(256)
 CONCURRENCY = (1, 16, 64, 256)

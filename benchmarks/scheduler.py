@@ -18,6 +18,9 @@ import orjson
 import uvloop
 from measuring import Goal, ProcessorTime, fresh_cluster, memory, patient_client, report
 
+from podling.cluster import tls
+from podling.cluster.cluster_file import HOLLOW_NODES
+from podling.cluster.layout import ADMIN
 from podling.controlplane.scheduler.batch import Batch
 from podling.controlplane.scheduler.decide import Placement
 from podling.controlplane.scheduler.node_info import node_facts
@@ -27,9 +30,6 @@ from podling.controlplane.scheduler.profiles import Listers, default_profile
 from podling.controlplane.scheduler.snapshot import Cluster
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from podling.launcher import tls
-from podling.launcher.cluster_file import HOLLOW_NODES
-from podling.launcher.layout import ADMIN
 from podling.testing.cluster import TestCluster
 
 THROUGHPUT = Goal(1000, "pods/s")

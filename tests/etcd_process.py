@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.waiting import WaitTimeout, wait_for
+from podling.cluster.waiting import WaitTimeout, wait_for
 from tests.ports import HOST, free_ports
 
 ETCD = shutil.which("etcd")

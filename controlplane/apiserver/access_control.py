@@ -8,14 +8,19 @@ old state is as quick as upstream's informers.
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from podling.controlplane.apiserver.access import authn, impersonation, node_graph, rbac
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, AuthorizerChain, forbidden
-from podling.controlplane.apiserver.access.bootstrap_policy import policy
-from podling.controlplane.apiserver.access.node_authorizer import NodeAuthorizer
-from podling.controlplane.apiserver.access.node_graph import NodeGraph
-from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization import impersonation, node_graph, rbac
+from podling.controlplane.apiserver.authorization.authz import (
+    Attributes,
+    AuthorizerChain,
+    forbidden,
+)
+from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
+from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
+from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
+from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
+from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.objects import errors, meta
 
@@ -49,7 +54,7 @@ class AccessControl:
             return decide()
         except (errors.Forbidden, errors.NotFound):
             # Anonymous users must not be able to load the store.
-            if authn.AUTHENTICATED not in user.groups:
+            if users.AUTHENTICATED not in user.groups:
                 raise
         await self.catch_up()
         return decide()

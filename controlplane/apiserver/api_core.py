@@ -11,71 +11,79 @@ from functools import partial
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver import bootstrap, cluster_dns, published_objects
 from podling.controlplane.apiserver.access_control import AccessControl
-from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
-from podling.controlplane.apiserver.authentication.config import (
-    Authentication,
-)
-from podling.controlplane.apiserver.bootstrap import Bootstrap, FirstObject
-from podling.controlplane.apiserver.custom_resources.definition_controller import (
-    DefinitionController,
-    DefinitionDependencies,
-)
-from podling.controlplane.apiserver.default_policy import DefaultPolicy
-from podling.controlplane.apiserver.documents.discovery import Discovery
-from podling.controlplane.apiserver.documents.issuer import KEYS, IssuerDocuments
-from podling.controlplane.apiserver.documents.openapi import OpenApi
-from podling.controlplane.apiserver.event_batches import EventBatches
-from podling.controlplane.apiserver.metrics import ApiMetrics
-from podling.controlplane.apiserver.new_objects import NewObjects
-from podling.controlplane.apiserver.readiness import Readiness
-from podling.controlplane.apiserver.registry.access_plugins import (
+from podling.controlplane.apiserver.admission.chain import AdmissionChain, AdmissionPlugin
+from podling.controlplane.apiserver.admission.listers import Existing
+from podling.controlplane.apiserver.admission.plugins.access_plugins import (
     DeviceAdminAccess,
     EscalationPrevention,
     NodeRestriction,
     SignerPermissions,
 )
-from podling.controlplane.apiserver.registry.admission import AdmissionChain, AdmissionPlugin
-from podling.controlplane.apiserver.registry.admission_plugins import (
+from podling.controlplane.apiserver.admission.plugins.admission_plugins import (
     DefaultTolerationSeconds,
     NamespaceLifecycle,
     PodResizeValidator,
     PodTopologyLabels,
 )
-from podling.controlplane.apiserver.registry.class_plugins import Priority, RuntimeClass
-from podling.controlplane.apiserver.registry.existing import Existing
-from podling.controlplane.apiserver.registry.limit_ranger import LimitRanger
-from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
-from podling.controlplane.apiserver.registry.resource_quota import ResourceQuota
-from podling.controlplane.apiserver.registry.service_account_admission import ServiceAccount
-from podling.controlplane.apiserver.registry.storage_plugins import (
+from podling.controlplane.apiserver.admission.plugins.class_plugins import Priority, RuntimeClass
+from podling.controlplane.apiserver.admission.plugins.limit_ranger import LimitRanger
+from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
+from podling.controlplane.apiserver.admission.plugins.service_account import ServiceAccount
+from podling.controlplane.apiserver.admission.plugins.storage_plugins import (
     DefaultClass,
     PersistentVolumeClaimResize,
     StorageObjectInUseProtection,
 )
+from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
+from podling.controlplane.apiserver.allocators.node_ports import NodePorts
+from podling.controlplane.apiserver.allocators.service_addresses import (
+    AddressClaims,
+    ServiceAddresses,
+    ServiceRange,
+)
+from podling.controlplane.apiserver.allocators.service_node_ports import ServiceNodePorts
+from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
+from podling.controlplane.apiserver.authentication.config import (
+    Authentication,
+)
+from podling.controlplane.apiserver.bootstrap import cluster_dns, published_objects, system_objects
+from podling.controlplane.apiserver.bootstrap.default_policy import DefaultPolicy
+from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
+from podling.controlplane.apiserver.bootstrap.system_objects import Bootstrap, FirstObject
+from podling.controlplane.apiserver.custom_resources.definition_controller import (
+    DefinitionController,
+    DefinitionDependencies,
+)
+from podling.controlplane.apiserver.discovery.discovery import Discovery
+from podling.controlplane.apiserver.discovery.issuer import KEYS, IssuerDocuments
+from podling.controlplane.apiserver.discovery.openapi import OpenApi
+from podling.controlplane.apiserver.event_batches import EventBatches
+from podling.controlplane.apiserver.metrics import ApiMetrics
+from podling.controlplane.apiserver.readiness import Readiness
+from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
 from podling.controlplane.apiserver.registry.write_hooks import Hooks
 from podling.controlplane.apiserver.resources.built_in import BINDING, built_in, unstored
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.measured import MEASURED
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest.component_statuses import ComponentStatuses
 from podling.controlplane.apiserver.rest.documents import RestDocuments
-from podling.controlplane.apiserver.rest.evictions import Evictions
+from podling.controlplane.apiserver.rest.handlers.component_statuses import ComponentStatuses
+from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
+from podling.controlplane.apiserver.rest.handlers.logs import RestLogs
+from podling.controlplane.apiserver.rest.handlers.own_usage import OwnUsage
+from podling.controlplane.apiserver.rest.handlers.proxy import RestProxy
+from podling.controlplane.apiserver.rest.handlers.resource_metrics import ResourceMetrics
+from podling.controlplane.apiserver.rest.handlers.reviews import Reviews
+from podling.controlplane.apiserver.rest.handlers.streams import RestStreams
+from podling.controlplane.apiserver.rest.handlers.subresources import RestSubresources
+from podling.controlplane.apiserver.rest.handlers.token_requests import TokenRequests, TokenReviews
+from podling.controlplane.apiserver.rest.handlers.unstored import Handler, creation
 from podling.controlplane.apiserver.rest.in_flight import InFlight
-from podling.controlplane.apiserver.rest.logs import RestLogs
 from podling.controlplane.apiserver.rest.objects import RestObjects
-from podling.controlplane.apiserver.rest.own_usage import OwnUsage
 from podling.controlplane.apiserver.rest.paths import RestPaths
-from podling.controlplane.apiserver.rest.proxy import RestProxy
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
-from podling.controlplane.apiserver.rest.resource_metrics import ResourceMetrics
 from podling.controlplane.apiserver.rest.responses import Responses
-from podling.controlplane.apiserver.rest.reviews import Reviews
-from podling.controlplane.apiserver.rest.streams import RestStreams
-from podling.controlplane.apiserver.rest.subresources import RestSubresources
-from podling.controlplane.apiserver.rest.token_requests import TokenRequests, TokenReviews
-from podling.controlplane.apiserver.rest.unstored import Handler, creation
 from podling.controlplane.apiserver.server_leases import (
     component_pods,
     endpoints_plan,
@@ -89,14 +97,6 @@ from podling.controlplane.apiserver.server_leases.endpoint_reconciler import (
 )
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import OwnLease
-from podling.controlplane.apiserver.service_claims.claim_repair import ClaimRepair
-from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
-from podling.controlplane.apiserver.service_claims.service_addresses import (
-    AddressClaims,
-    ServiceAddresses,
-    ServiceRange,
-)
-from podling.controlplane.apiserver.service_claims.service_node_ports import ServiceNodePorts
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.compactor import Compactor
 from podling.controlplane.apiserver.storage.event_leases import EventLeases
@@ -178,7 +178,7 @@ class ApiCore:
         self.readiness = Readiness(storage, self.checks)
         self.handler = self._handler()
         new = NewObjects(
-            storage, self.lists.refresh, dependencies.clock, dependencies.ids, bootstrap.USER
+            storage, self.lists.refresh, dependencies.clock, dependencies.ids, system_objects.USER
         )
         self._bootstrap = Bootstrap(
             self.registry,
@@ -305,7 +305,7 @@ class ApiCore:
         )
 
     def _published(self, kind: Kind, concerns: Concerns, plan: Plan) -> PublishedKind:
-        call = partial(self.registry.call, bootstrap.USER)
+        call = partial(self.registry.call, system_objects.USER)
         return PublishedKind(
             self.registry, self.cache, self.catalogue.of(kind), call, concerns, plan
         )
@@ -375,22 +375,22 @@ class ApiCore:
         return IssuerDocuments(config.issuers[0], jwks_uri, keys.algorithms, keys.key_set())
 
     def _default_policy(self, new: NewObjects) -> DefaultPolicy:
-        return DefaultPolicy(self.registry, new, self.cache, self.catalogue, bootstrap.USER)
+        return DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)
 
     def _existing(self, kind: Kind) -> Existing:
         return Existing(self.cache, self._storage, self.catalogue.of(kind))
 
     def _first_objects(self) -> list[FirstObject]:
         own = self._config.advertised
-        port = own.port if own else bootstrap.HTTPS
+        port = own.port if own else system_objects.HTTPS
         return [
-            *bootstrap.namespaces(),
-            *bootstrap.priority_classes(),
-            bootstrap.kubernetes_service(self._range.kubernetes, port),
+            *system_objects.namespaces(),
+            *system_objects.priority_classes(),
+            system_objects.kubernetes_service(self._range.kubernetes, port),
             *cluster_dns.service(self._config.cluster_dns),
-            *bootstrap.flow_control(),
-            *bootstrap.storage_classes(),
-            bootstrap.service_network(self._config.service_range),
+            *system_objects.flow_control(),
+            *system_objects.storage_classes(),
+            system_objects.service_network(self._config.service_range),
             *published_objects.client_ca(self._config.client_ca),
             published_objects.token_tracking(self._dependencies.clock()),
             *published_objects.api_services(),
@@ -414,7 +414,7 @@ class ApiCore:
                 self._storage,
                 self.cache,
                 self.catalogue,
-                bootstrap.USER,
+                system_objects.USER,
                 self._webhooks.call_webhook,
                 self._dependencies.ids,
                 self.heavy,

@@ -13,10 +13,10 @@ from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
 )
 from podling.controlplane.apiserver.heavy_work import HeavyWork
+from podling.controlplane.apiserver.rest.handlers.logs import NodeLogs, NodeStreams
+from podling.controlplane.apiserver.rest.handlers.proxy import ProxyClient
 from podling.controlplane.apiserver.rest.in_flight import InFlightConfig
-from podling.controlplane.apiserver.rest.logs import NodeLogs, NodeStreams
 from podling.controlplane.apiserver.rest.paths import StoreReports
-from podling.controlplane.apiserver.rest.proxy import ProxyClient
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import LeaseTimings

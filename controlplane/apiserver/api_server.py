@@ -12,8 +12,8 @@ from podling.aiokit.ids import IdSource
 from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
-from podling.controlplane.apiserver.rest.http_server import HttpServer, HttpServerConfig
-from podling.controlplane.apiserver.rest.kubelet_logs import KubeletClientFiles, KubeletLogs
+from podling.controlplane.apiserver.frontends.http_server import HttpServer, HttpServerConfig
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClientFiles, KubeletLogs
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.interface import Storage
 

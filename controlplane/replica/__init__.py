@@ -11,7 +11,7 @@ The only place where the three meet.
 * `transport` says what reaches peers, `peer_events` is what that reports to. `peers/` does it over
   gRPC: `grpc_transport`, with `peer_link` and `snapshot_sender` for the calling side,
   `peer_service` for the called, `peer_security`, `wire`, and `joining` for members that start for
-  the first time. `podling.simulate.network` does it in memory.
+  the first time. `podling.simulate.store.network` does it in memory.
 * `snapshotting/`: `log_growth` says when a snapshot is due, `snapshots` makes and sends them,
   `received_snapshots` takes them.
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import grpc.aio
 
-from podling.node.kubelet.eviction.thresholds import EvictionPolicy
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
+from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
 from podling.node.kubelet.planning.restart_policy import DelayRange
-from podling.node.kubelet.pods.node_shutdown import ShutdownPolicy
+from podling.node.kubelet.shutdown.node_shutdown import ShutdownPolicy
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,12 +43,10 @@ from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.container_logs import ContainerLogs
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
-from podling.node.kubelet.node_api import NodeApi, NodeApiConfig
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
 from podling.node.kubelet.pods.interruptions import Interruptions
 from podling.node.kubelet.pods.node_halt import NodeHalt
-from podling.node.kubelet.pods.node_shutdown import NodeShutdown
 from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.pods.pod_workers import PodWorkers
@@ -60,10 +58,12 @@ from podling.node.kubelet.registration import machine, node_object
 from podling.node.kubelet.registration.node_lease import NodeLease
 from podling.node.kubelet.registration.node_object import READY, NodeReport, Readiness
 from podling.node.kubelet.registration.node_status import NodeStatus
+from podling.node.kubelet.server.node_api import NodeApi, NodeApiConfig
+from podling.node.kubelet.server.stream_handlers import StreamHandlers
+from podling.node.kubelet.server.stream_requests import StreamRequests
+from podling.node.kubelet.server.token_access import TokenAccess
+from podling.node.kubelet.shutdown.node_shutdown import NodeShutdown
 from podling.node.kubelet.stats.stats_provider import StatsProvider
-from podling.node.kubelet.streaming.stream_handlers import StreamHandlers
-from podling.node.kubelet.streaming.stream_requests import StreamRequests
-from podling.node.kubelet.token_access import TokenAccess
 from podling.node.kubelet.volumes.claimed_volumes import ClaimedVolumes
 from podling.node.kubelet.volumes.object_source import ObjectSource
 from podling.node.kubelet.volumes.pod_certificates import PodCertificates

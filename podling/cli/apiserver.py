@@ -9,11 +9,11 @@ from typing import Any
 import click
 
 from podling.cli.authentication_options import authentication_options
-from podling.launcher.apiserver.apiserver_settings import ApiServerFlags, settings
-from podling.launcher.apiserver.authentication_flags import AuthenticationFlags
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
+from podling.programs.standalone.apiserver.apiserver_settings import ApiServerFlags, settings
+from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 
-PROCESS = "podling.launcher.apiserver.apiserver_process"
+PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 
 
 @click.command()

@@ -5,8 +5,8 @@ from typing import Any
 
 import click
 
-from podling.launcher.apiserver.authentication_flags import ISSUER
-from podling.launcher.apiserver.user_flags import OidcFlags, read_token_file
+from podling.programs.standalone.apiserver.authentication_flags import ISSUER
+from podling.programs.standalone.apiserver.user_flags import OidcFlags, read_token_file
 
 _OF_PROGRAMS = (
     click.option(

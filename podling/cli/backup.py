@@ -6,18 +6,17 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
+from podling.admin.backups import archive, schedule
+from podling.admin.backups.schedule import Schedule
+from podling.admin.machines.administration import Administration
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.cluster import local_cluster, say
 from podling.cli.options import directory, duration
-from podling.launcher import cluster_file
-from podling.launcher.backups import archive, schedule
-from podling.launcher.backups.schedule import Schedule
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.administration import Administration
-from podling.launcher.private_files import LOCK_SECONDS, locked
-from podling.launcher.waiting import Deadline
+from podling.cluster import cluster_file, roster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import LOCK_SECONDS, locked
+from podling.cluster.waiting import Deadline
 
 
 @click.command()

@@ -7,10 +7,10 @@ import click
 from podling.aiokit import ids
 from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, duration
-from podling.launcher.chaos import Chaos
-from podling.launcher.layout import Layout
-from podling.launcher.machines import link_faults
-from podling.launcher.machines.link_faults import Fault
+from podling.cluster.layout import Layout
+from podling.launcher.chaos import links
+from podling.launcher.chaos.links import Fault
+from podling.launcher.chaos.processes import Chaos
 
 
 @click.group()
@@ -52,7 +52,7 @@ _command("restart", "restarted", "Kill TARGET and start it again.")
 @click.pass_obj
 def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
     """Drop every packet between this machine and MACHINES, until `heal`. Takes root."""
-    link_faults.inject(local_cluster(layout), machines, Fault(loss=1.0, one_way=one_way))
+    links.inject(local_cluster(layout), machines, Fault(loss=1.0, one_way=one_way))
     click.echo(f"cut the link to {', '.join(machines)}")
 
 
@@ -64,7 +64,7 @@ def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
 @click.pass_obj
 def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> None:
     """Delay and lose packets between this machine and MACHINES, until `heal`. Takes root."""
-    link_faults.inject(local_cluster(layout), machines, Fault(by, loss / 100))
+    links.inject(local_cluster(layout), machines, Fault(by, loss / 100))
     click.echo(f"slowed the link to {', '.join(machines)}")
 
 
@@ -73,5 +73,5 @@ def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> 
 @click.pass_obj
 def heal(layout: Layout) -> None:
     """End what `cut` and `delay` did on this machine."""
-    healed = link_faults.heal(local_cluster(layout))
+    healed = links.heal(local_cluster(layout))
     click.echo(f"healed the link to {', '.join(healed)}" if healed else "no link was broken here")

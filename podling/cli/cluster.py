@@ -7,19 +7,19 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
+from podling.admin.machines.administration import Administration
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.authentication_options import read_user_options, user_options
 from podling.cli.lazy_group import load_command
 from podling.cli.options import directory, registries
-from podling.launcher import cluster_file, outdated
-from podling.launcher.cluster_file import HOLLOW_NODES_MAX, Cluster
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import ETCD_FILES, Layout
+from podling.cluster import cluster_file, membership, roster
+from podling.cluster.cluster_file import HOLLOW_NODES_MAX, Cluster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import ETCD_FILES, Layout
+from podling.cluster.timings import PROFILES
+from podling.launcher import outdated
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.machines import membership, roster
-from podling.launcher.machines.administration import Administration
-from podling.launcher.timings import PROFILES
 
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 ON_A_MACHINE = {"replicas": 1, "nodes": 1, "timings": "machines"}

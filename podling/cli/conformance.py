@@ -10,7 +10,7 @@ import click
 
 import podling
 from podling.cli.options import directory
-from podling.launcher.layout import Layout
+from podling.cluster.layout import Layout
 
 TEST_SECONDS = 300
 """As in the tests' pytest.ini."""

@@ -15,10 +15,10 @@ import click
 
 from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
-from podling.launcher import cluster_file, docker_logins
-from podling.launcher.errors import LauncherError
-from podling.launcher.images import ImageTable
-from podling.launcher.layout import Layout
+from podling.cluster import cluster_file, docker_logins
+from podling.cluster.errors import LauncherError
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import Layout
 from podling.node.images import archives, layers, references
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_store import Image, ImageStore

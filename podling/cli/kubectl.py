@@ -8,9 +8,9 @@ from pathlib import Path
 import click
 
 from podling.cli.options import directory
+from podling.cluster.layout import Layout
 from podling.launcher import strays
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
 
 
 @click.command(

@@ -13,14 +13,14 @@ from click.core import ParameterSource
 
 from podling.aiokit import durations
 from podling.cli.options import directory
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.kube.encoding.config_files import FileError
 from podling.kube.objects import quantity
-from podling.launcher.errors import LauncherError
-from podling.launcher.kubelet import configuration_file
-from podling.launcher.kubelet.configuration_file import FIELDS
-from podling.launcher.layout import Layout
+from podling.programs.standalone.kubelet import configuration_file
+from podling.programs.standalone.kubelet.configuration_file import FIELDS
 
-PROCESS = "podling.launcher.kubelet.kubelet_process"
+PROCESS = "podling.programs.standalone.kubelet.kubelet_process"
 CONFIG = "podling.kubelet.config"
 """The key in `context.meta` of the path of --config."""
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from podling.launcher.preloading import preload
+from podling.launcher.forking.preloading import preload
 
 
 class LazyGroup(click.Group):

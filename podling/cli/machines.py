@@ -3,18 +3,18 @@
 import click
 import yaml
 
+from podling.admin.machines import joining
+from podling.admin.machines.administration import Administration, check_administers
+from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.cluster import announce, local_cluster, say
 from podling.cli.options import directory, duration
 from podling.cli.status import aligned
+from podling.cluster import cluster_file, credentials, membership, roster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import Deadline
 from podling.kube.objects import timestamps
-from podling.launcher import cluster_file, credentials
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import Layout
-from podling.launcher.machines import joining, membership, roster
-from podling.launcher.machines.administration import Administration, check_administers
-from podling.launcher.machines.tokens import Token
-from podling.launcher.waiting import Deadline
 
 
 @click.command()

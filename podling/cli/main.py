@@ -7,9 +7,9 @@ import click
 
 import podling
 from podling.cli.lazy_group import LazyGroup
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.compat import commands as old_commands
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
 
 DEFAULT_DIR = "~/.podling"
 

@@ -10,16 +10,17 @@ from pathlib import Path
 import click
 
 from podling import __version__
+from podling.admin.machines import diagnosis, upgrades
 from podling.cli.cluster import local_cluster, say
 from podling.cli.options import directory
+from podling.cluster import cluster_file, membership
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
 from podling.controlplane.store.machine import commands
-from podling.launcher import cluster_file, outdated, supervision
-from podling.launcher.cluster_spec import ClusterSpec
+from podling.launcher import outdated, supervision
 from podling.launcher.forking.process_lock import AlreadyRunning
-from podling.launcher.layout import Layout
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.machines import diagnosis, membership, upgrades
-from podling.launcher.private_files import write_private
 from podling.node.runtime.shim import protocol
 
 SYSTEMD_RUNS = Path("/run/systemd/system")

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 import click
 
 from podling.aiokit import durations
-from podling.launcher.layout import Layout
+from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 
 Function = TypeVar("Function", bound=Callable[..., Any])

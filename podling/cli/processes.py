@@ -13,13 +13,13 @@ import click
 
 from podling.aiokit import logs
 from podling.cli.options import directory
-from podling.launcher import cluster_file
-from podling.launcher.cluster_file import shim_of, store_of
-from podling.launcher.errors import LauncherError
+from podling.cluster import cluster_file
+from podling.cluster.cluster_file import shim_of, store_of
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.launcher.forking import process_lock, running_code
 from podling.launcher.forking.fork_server import redirect_output
 from podling.launcher.forking.processes import Processes
-from podling.launcher.layout import Layout
 
 
 @click.command()

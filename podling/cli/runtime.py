@@ -7,11 +7,11 @@ from pathlib import Path
 import click
 
 from podling.cli.options import directory, registries
-from podling.launcher.layout import Layout
-from podling.launcher.runtime import runtime_process
-from podling.launcher.runtime.runtime_process import RuntimeOptions
+from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.shim import read_only_python
+from podling.programs.standalone.runtime import runtime_process
+from podling.programs.standalone.runtime.runtime_process import RuntimeOptions
 
 
 def pod_cidr(text: str) -> IPv4Network:

@@ -7,14 +7,15 @@ from collections.abc import Sequence
 import click
 
 import podling
+from podling.admin.backups import schedule
+from podling.admin.machines import diagnosis
+from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory
-from podling.launcher import cluster_file, health, strays
-from podling.launcher.backups import schedule
-from podling.launcher.cluster_file import HOLLOW_NODES, Cluster
-from podling.launcher.layout import Layout
-from podling.launcher.machines import diagnosis, roster
-from podling.launcher.machines.diagnosis import MachineState
+from podling.cluster import cluster_file, roster
+from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
+from podling.cluster.layout import Layout
+from podling.launcher import health, strays
 from podling.launcher.status import ClusterStatus, observe
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"

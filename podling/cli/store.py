@@ -16,13 +16,13 @@ from click.core import ParameterSource
 
 from podling import __version__
 from podling.cli.lazy_group import LazyGroup
+from podling.cluster.errors import LauncherError
 from podling.controlplane.store.version import VERSION
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
-from podling.launcher.store.store_settings import settings
+from podling.programs.standalone.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
+from podling.programs.standalone.store.store_settings import settings
 
-PROCESS = "podling.launcher.store.store_process"
-CONFIG_FILES = "podling.launcher.store.config_file"
+PROCESS = "podling.programs.standalone.store.store_process"
+CONFIG_FILES = "podling.programs.standalone.store.config_file"
 CONFIG_FILE = "config_file"
 ENVIRONMENT = "ETCD_"
 COMMANDS = {

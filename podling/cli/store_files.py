@@ -11,6 +11,10 @@ from typing import Any
 
 import click
 
+from podling.admin.backups import snapshot_download
+from podling.admin.backups.snapshot_download import Endpoint
+from podling.cluster import etcd_urls
+from podling.cluster.errors import LauncherError
 from podling.controlplane.store.offline import (
     force_new_cluster,
     inspection,
@@ -25,9 +29,6 @@ from podling.controlplane.store.offline.restore import RestoreRequest
 from podling.controlplane.store.offline.saved_snapshot import SnapshotStatus
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.launcher.errors import LauncherError
-from podling.launcher.store import member_urls, snapshot_download
-from podling.launcher.store.snapshot_download import Endpoint
 
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
 FILE = click.Path(dir_okay=False, path_type=Path)
@@ -127,7 +128,7 @@ def _endpoint(
     (address,) = addresses
     secure = cacert is not None or address.startswith("https://")
     if "://" in address:
-        (url,) = member_urls.parse("endpoints", address, sockets=True)
+        (url,) = etcd_urls.parse("endpoints", address, sockets=True)
         address, secure = url.address, secure or url.secure
     if bool(cert) != bool(key):
         raise OfflineError("--cert and --key must be given together")
@@ -189,8 +190,8 @@ def restore_command(
     To be done for each member, with the same FILE and the same --initial-cluster.
     """
     with _told():
-        cluster = member_urls.parse_cluster("initial-cluster", initial_cluster)
-        peers = member_urls.parse("initial-advertise-peer-urls", initial_advertise_peer_urls)
+        cluster = etcd_urls.parse_cluster("initial-cluster", initial_cluster)
+        peers = etcd_urls.parse("initial-advertise-peer-urls", initial_advertise_peer_urls)
         request = RestoreRequest(
             snapshot=file,
             data_dir=data_dir or Path(f"{name}.podling"),

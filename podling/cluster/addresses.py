@@ -21,9 +21,9 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
-from podling.launcher import recent_networks
-from podling.launcher.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
-from podling.launcher.errors import LauncherError
+from podling.cluster import recent_networks
+from podling.cluster.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
+from podling.cluster.errors import LauncherError
 
 API_PORT = 6443
 PEER_PORT = 2380

@@ -9,7 +9,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Any, Self
 
-from podling.launcher.layout import ADMIN, Layout
+from podling.cluster.layout import ADMIN, Layout
 
 ERROR_TEXT_MAX = 500
 

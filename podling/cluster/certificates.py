@@ -19,8 +19,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from podling.aiokit.clock import WallClock
-from podling.launcher.errors import LauncherError
-from podling.launcher.private_files import write_private
+from podling.cluster.errors import LauncherError
+from podling.cluster.private_files import write_private
 
 LIFETIME = datetime.timedelta(days=3650)
 P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import yaml
 
+from podling.cluster.errors import LauncherError
+from podling.cluster.private_files import write_private
+from podling.cluster.timings import PROFILES
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
-from podling.launcher.errors import LauncherError
-from podling.launcher.private_files import write_private
-from podling.launcher.timings import PROFILES
 from podling.node.images.registry_settings import RegistrySettings
 
 if TYPE_CHECKING:
@@ -114,7 +114,7 @@ class Cluster:
     api_port: int
     dns_address: str
     timings: str
-    """A profile of `podling.launcher.timings`, such as `local`."""
+    """A profile of `podling.cluster.timings`, such as `local`."""
     replicas: tuple[ReplicaEntry, ...]
     nodes: tuple[NodeEntry, ...]
     max_nodes: int = 0

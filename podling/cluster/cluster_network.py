@@ -12,9 +12,9 @@ from collections.abc import Callable
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from podling.launcher import recent_networks
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
+from podling.cluster import recent_networks
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.node.network import preflight, shared_router
 from podling.node.network.router import Router
 

@@ -8,19 +8,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from podling.aiokit import ids
+from podling.cluster import addresses, cluster_file, etcd_urls, membership, roster
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.cluster_network import AUTO, ClusterNetwork, check_pool
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import ETCD_FILES, Layout
+from podling.cluster.private_files import write_private
+from podling.cluster.roster import Machine, Roster
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 from podling.controlplane.controllers import selection
 from podling.kube.objects import own_volumes
-from podling.launcher import addresses, cluster_file
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.cluster_network import AUTO, ClusterNetwork, check_pool
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import ETCD_FILES, Layout
-from podling.launcher.machines import membership, roster
-from podling.launcher.machines.roster import Machine, Roster
-from podling.launcher.private_files import write_private
-from podling.launcher.store import member_urls
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +127,7 @@ def _validate(spec: ClusterSpec) -> None:
 
 
 def _validate_etcd(spec: ClusterSpec) -> None:
-    if len({url.secure for url in member_urls.parse("etcd-servers", spec.etcd_servers)}) > 1:
+    if len({url.secure for url in etcd_urls.parse("etcd-servers", spec.etcd_servers)}) > 1:
         raise LauncherError("--etcd-servers must all be https, or all http")
     if bool(spec.etcd_certfile) != bool(spec.etcd_keyfile):
         raise LauncherError("--etcd-certfile and --etcd-keyfile must be given together")

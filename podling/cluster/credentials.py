@@ -7,12 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
-from podling.launcher import certificates, kubeconfigs
-from podling.launcher.certificates import Authority, CredentialsError, Subject, ensure_token_key
-from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, MachineEntry, ReplicaEntry
-from podling.launcher.layout import ADMIN, ETCD_FILES, Layout
-from podling.launcher.machines.roster import Machine
-from podling.launcher.private_files import write_private
+from podling.cluster import certificates, kubeconfigs
+from podling.cluster.certificates import Authority, CredentialsError, Subject, ensure_token_key
+from podling.cluster.cluster_file import AGENT, HOLLOW_NODES, Cluster, MachineEntry, ReplicaEntry
+from podling.cluster.layout import ADMIN, ETCD_FILES, Layout
+from podling.cluster.private_files import write_private
+from podling.cluster.roster import Machine
 
 SCHEDULER = "scheduler"
 CONTROLLERS = "controller-manager"

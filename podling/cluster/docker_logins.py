@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_fields, config_files
-from podling.launcher.errors import LauncherError
 from podling.node.images import logins
 from podling.node.images.logins import Credentials
 from podling.node.images.references import DEFAULT_REGISTRY, Reference

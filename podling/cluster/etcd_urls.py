@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import SplitResult, quote, unquote, urlsplit
 
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
 
 LOCALHOST = "localhost"
 SECURE = {"http": False, "https": True}

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from podling.aiokit import durations
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
 
 
 class SettingsError(LauncherError):

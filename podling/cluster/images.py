@@ -23,10 +23,10 @@ from typing import Any
 import yaml
 from msgspec import Struct
 
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import locked, write_private
 from podling.kube.encoding import config_fields, config_files
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import locked, write_private
 from podling.node.images.mapped_images import MappedImage
 
 VERSION = 2

@@ -9,8 +9,8 @@ from typing import Any, Self
 
 import yaml
 
+from podling.cluster.private_files import write_private
 from podling.kube.encoding import config_files, yaml_writer
-from podling.launcher.private_files import write_private
 
 CLUSTER = "podling"
 USER = "podling-admin"

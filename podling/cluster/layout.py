@@ -27,8 +27,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.cluster.errors import LauncherError
 from podling.compat import old_names
-from podling.launcher.errors import LauncherError
 
 SOCKET_PATH_MAX = 107
 """Bytes of a Unix socket's path (unix(7): sun_path holds 108 with its final zero)."""

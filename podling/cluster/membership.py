@@ -8,13 +8,12 @@ import socket
 from collections.abc import Iterator
 from pathlib import Path
 
+from podling.cluster import addresses, roster
+from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster, MachineEntry
+from podling.cluster.layout import Layout
+from podling.cluster.roster import Machine, MachineError
 from podling.kube.objects import names, own_volumes
-from podling.launcher import addresses
-from podling.launcher.api_probe import ApiProbe, ProbeError, ProbeSession
-from podling.launcher.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster, MachineEntry
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.roster import Machine, MachineError
 
 NAME_MAX = 48
 """With its prefixes a name must fit a label and a certificate's common name."""

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
-from podling.launcher.waiting import Deadline
+from podling.cluster.waiting import Deadline
 
 UNFINISHED = ".new"
 """Suffix of what is written beside a file, and left there only if the writer was killed."""

@@ -9,11 +9,11 @@ import json
 from dataclasses import dataclass
 from typing import Any, Self
 
-from podling.launcher import addresses
-from podling.launcher.cluster_file import Cluster, ReplicaEntry
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import write_private
+from podling.cluster import addresses
+from podling.cluster.cluster_file import Cluster, ReplicaEntry
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
 from podling.node.network.firewall import PEER_NETWORK_PORT
 
 NAMESPACE = "kube-system"

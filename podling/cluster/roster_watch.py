@@ -8,10 +8,10 @@ import contextlib
 from collections.abc import Callable
 
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.launcher.credentials import MACHINE_UID
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.roster import MachineError
+from podling.cluster import roster
+from podling.cluster.credentials import MACHINE_UID
+from podling.cluster.layout import Layout
+from podling.cluster.roster import MachineError
 
 INTERVAL = 0.5
 

@@ -4,8 +4,8 @@ import importlib
 from collections.abc import Callable
 from pathlib import Path
 
+from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_files
-from podling.launcher.errors import LauncherError
 
 LOADING = "podling.controlplane.scheduler.configuration.loading"
 """Imported only when there is a file: it takes longer than all else that `up` imports."""

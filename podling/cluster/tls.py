@@ -3,10 +3,10 @@
 import ssl
 from dataclasses import replace
 
+from podling.cluster import roster
+from podling.cluster.cluster_file import Cluster, ReplicaEntry
+from podling.cluster.layout import Layout
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
-from podling.launcher.cluster_file import Cluster, ReplicaEntry
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
 
 
 def client_context(layout: Layout, identity: str) -> ssl.SSLContext:

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
 
 POLL_SECONDS = 0.01
 QUIET_SECONDS, REPEAT_SECONDS = 3.0, 10.0

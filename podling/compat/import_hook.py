@@ -6,21 +6,8 @@ from collections.abc import Sequence
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
-_KUBE = {
-    "client": "http_transport kubeconfig transport",
-    "control": "async_workqueue event_recorder event_series informer leader_election lease_record "
-    "object_cache reconciler reflector workqueue",
-    "encoding": "strict_json watch_frames",
-    "objects": "conditions errors field_errors field_paths field_selectors generated_names "
-    "label_selectors meta names quantity timestamps",
-    "patches": "json_patch merge_patch strategic_merge",
-}
-MOVED = {
-    f"podling.kube.{module}": f"podling.kube.{package}.{module}"
-    for package, modules in _KUBE.items()
-    for module in modules.split()
-}
-"""Old module path -> today's."""
+from podling.compat.moved_modules import MOVED
+
 CHANGED = frozenset(
     f"podling.kube.{module}"
     for module in (
@@ -54,5 +41,8 @@ class MovedModules:
 
 
 def install() -> None:
-    """Add the hook after Python's own finders, so that it costs other imports nothing."""
-    sys.meta_path.append(MovedModules())
+    """Add the hook before Python's own finders.
+
+    They would load a second copy of a module whose package has moved along with it.
+    """
+    sys.meta_path.insert(0, MovedModules())

@@ -22,12 +22,12 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
-    "podling.launcher.local_cluster": {"Wanted": "podling.launcher.cluster_spec:ClusterSpec"},
+    "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
 }
 """Module -> old name -> `module:name` of today, which is imported on first use."""
 
 KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
-    "podling.launcher.chaos": {"Chaos.__init__": {"dice": "rng"}},
+    "podling.launcher.chaos.processes": {"Chaos.__init__": {"dice": "rng"}},
     "podling.launcher.local_cluster": {
         "LocalCluster.__init__": {"dice": "rng"},
         "LocalCluster.up": {"wanted": "spec"},
@@ -41,7 +41,7 @@ KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
 """Module -> method -> old keyword argument -> today's."""
 
 ATTRIBUTES: Mapping[str, Mapping[str, str]] = {
-    "podling.launcher.layout": {"Layout.launcher_state": "shim_state"},
+    "podling.cluster.layout": {"Layout.launcher_state": "shim_state"},
     "podling.launcher.status": {"NodeState.launcher_pid": "shim_pid"},
 }
 """Module -> old attribute of a class -> today's."""

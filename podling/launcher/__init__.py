@@ -1,10 +1,10 @@
-"""A cluster on this machine: made, started, looked at, broken on purpose, and ended.
+"""Starts, observes and stops the processes of a cluster on this machine.
 
-    local_cluster, status, chaos    what the commands do; `cluster_file` is their one truth
-    forking/                        starts each process; `process_lock` tells who runs
-    programs/                       wires the components of a replica and of a node
-    store/, apiserver/              the same for `podling store` and `podling apiserver`
+    local_cluster     creates, starts and stops a cluster
+    status, health    observe it and explain what is wrong
+    supervision       keeps it running as a service
+    forking/          starts each process from a preloaded fork server
+    chaos/            injects faults
 
-Only here are components of different programs put together. Must not live here: what a component
-decides, or how a command prints (`podling.cli`).
+What the processes consist of is in `podling.programs`, and what commands print in `podling.cli`.
 """

@@ -5,10 +5,10 @@ import os
 import signal
 from collections.abc import Callable, Sequence
 
-from podling.launcher.errors import ClusterError
+from podling.cluster.errors import ClusterError
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
-from podling.launcher.waiting import Deadline, WaitTimeout
 from podling.node.runtime.shim import process_table
 
 TERM_SECONDS = 10.0

@@ -4,12 +4,12 @@ import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from podling.cluster import membership
+from podling.cluster.cluster_file import Cluster, member_of
+from podling.cluster.layout import Layout
 from podling.launcher import outdated, supervision
-from podling.launcher.cluster_file import Cluster, member_of
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.forking import fork_client
-from podling.launcher.layout import Layout
-from podling.launcher.machines import membership
 from podling.launcher.outdated import Outdated
 from podling.launcher.status import ClusterStatus
 

@@ -1,15 +1,15 @@
-"""What the command line knows of hollow nodes; their process is `programs.hollow_process`."""
+"""What the command line knows of hollow nodes; their process is `programs.hollow_nodes`."""
 
 from dataclasses import dataclass
 from typing import Any
 
+from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.cluster_file import HOLLOW_LABEL, HOLLOW_NODES, Cluster
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.kube.kinds import NODE
 from podling.kube.objects import conditions, meta
-from podling.launcher.api_probe import ApiProbe, ProbeError, ProbeSession
-from podling.launcher.cluster_file import HOLLOW_LABEL, HOLLOW_NODES, Cluster
-from podling.launcher.errors import LauncherError
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
 
 REAL = f"{NODE.path()}?labelSelector=!{HOLLOW_LABEL}"
 """Lists the nodes that are not hollow."""

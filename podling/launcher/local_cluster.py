@@ -16,35 +16,32 @@ from typing import Any, BinaryIO
 import podling
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
-from podling.compat import old_names
-from podling.controlplane.apiserver.authentication import token_file
-from podling.launcher import (
+from podling.cluster import (
     addresses,
     cluster_file,
     cluster_network,
     cluster_spec,
-    hollow_nodes,
-    outdated,
+    membership,
     scheduler_config,
-    strays,
-    supervision,
 )
-from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import ClusterError
+from podling.cluster.layout import LAUNCHER, Layout
+from podling.cluster.private_files import UNFINISHED, try_lock
+from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
+from podling.compat import old_names
+from podling.controlplane.apiserver.authentication import token_file
+from podling.launcher import hollow_nodes, outdated, strays, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.errors import ClusterError
 from podling.launcher.forking import (
     fork_client,
     process_lock,
     process_logs,
     warm_server,
 )
-from podling.launcher.layout import LAUNCHER, Layout
-from podling.launcher.machines import membership
 from podling.launcher.pod_stopping import PodStopping
-from podling.launcher.private_files import UNFINISHED, try_lock
 from podling.launcher.startup import Startup
-from podling.launcher.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError

@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass
 
-from podling.launcher.cluster_file import SHIM_SUFFIX, Cluster
+from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
+from podling.cluster.layout import Layout
 from podling.launcher.forking import fork_client, running_code
-from podling.launcher.layout import Layout
 
 FIRST_SHIM_SUFFIX = "-launcher"
 """What the first release called a node's shim."""

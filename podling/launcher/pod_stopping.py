@@ -1,6 +1,6 @@
 """Has the agents of a cluster's nodes stop their pods gracefully, before anything else is stopped.
 
-`podling.launcher.kubelet.halt_server` describes the protocol. The pods of a node whose agent does
+`podling.programs.adapters.halt_server` describes the protocol. The pods of a node whose agent does
 not take part, such as that of an older release, are left to its shim, which gives them 5 seconds.
 """
 
@@ -15,11 +15,11 @@ import socket
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from podling.launcher.cluster_file import SHIM_SUFFIX, shim_of
-from podling.launcher.errors import LauncherError
+from podling.cluster.cluster_file import SHIM_SUFFIX, shim_of
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import Deadline, wait_for
 from podling.launcher.forking import fork_client, process_lock
-from podling.launcher.layout import Layout
-from podling.launcher.waiting import Deadline, wait_for
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
 

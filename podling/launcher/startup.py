@@ -5,17 +5,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from podling.cluster import cluster_file, membership
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.errors import ClusterError
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
-from podling.launcher import cluster_file, hollow_nodes
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import Cluster
+from podling.launcher import hollow_nodes
 from podling.launcher.cluster_processes import ClusterProcesses
-from podling.launcher.errors import ClusterError
 from podling.launcher.forking import process_logs
 from podling.launcher.forking.fork_client import ForkClient
-from podling.launcher.layout import Layout
-from podling.launcher.machines import membership
-from podling.launcher.waiting import POLL_SECONDS, Deadline, WaitTimeout
 
 PROBE_SECONDS = 10.0
 

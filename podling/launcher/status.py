@@ -8,20 +8,15 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from podling.cluster import addresses, cluster_file
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster, NodeEntry, ReplicaEntry, shim_of, store_of
+from podling.cluster.layout import Layout
 from podling.compat import old_names
 from podling.kube.objects import conditions, meta
-from podling.launcher import addresses, cluster_file, hollow_nodes
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import (
-    Cluster,
-    NodeEntry,
-    ReplicaEntry,
-    shim_of,
-    store_of,
-)
+from podling.launcher import hollow_nodes
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.hollow_nodes import HollowNodesState
-from podling.launcher.layout import Layout
 
 ASK_SECONDS = 3.0
 """Longer than a replica takes to find that it has no quorum."""

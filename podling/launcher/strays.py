@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.aiokit.pidfds import pidfd_open
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.node.runtime.shim import process_table
 
 TITLE = re.compile(rb"podling: (\S+) \(")

@@ -13,10 +13,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-from podling.launcher import cluster_file
+from podling.cluster import cluster_file
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
 from podling.launcher.forking import fork_client, process_lock
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import write_private
 
 NAME = "supervisor"
 INTERVAL, INTERVAL_MAX = 1.0, 30.0

@@ -11,16 +11,16 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Shutdown
 from podling.aiokit.tasks import TaskSet
+from podling.cluster import tls
+from podling.cluster.cluster_file import HOLLOW_LABEL, Cluster
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.client.transport import Transport
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
-from podling.launcher import tls
-from podling.launcher.cluster_file import HOLLOW_LABEL, Cluster
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import write_private
 from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
 
 log = logging.getLogger(__name__)

@@ -1,27 +1,26 @@
-"""The agent of a machine in a cluster that has several (`podling.launcher.machines.agent`)."""
+"""The agent of a machine in a cluster that has several (`podling.admin.agent`)."""
 
 import contextlib
 import socket
 
 import grpc.aio
 
+from podling.admin.agent import agent_client
+from podling.admin.agent.agent_server import AgentServer
+from podling.admin.agent.forwarder import Forwarder
+from podling.admin.agent.lifecycle import Lifecycle
+from podling.admin.agent.registrar import Registrar
+from podling.admin.agent.replica_monitor import ReplicaMonitor
+from podling.admin.agent.reporter import Reporter
+from podling.admin.agent.store_members import CHANNEL_OPTIONS, StoreMembers
 from podling.aiokit import components
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component, Shutdown
+from podling.cluster import addresses, membership, tls
+from podling.cluster.cluster_file import AGENT, Cluster
+from podling.cluster.layout import ADMIN, Layout
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
-from podling.launcher import addresses, tls
-from podling.launcher.cluster_file import AGENT, Cluster
-from podling.launcher.layout import ADMIN, Layout
-from podling.launcher.machines import membership
-from podling.launcher.machines.agent import agent_client
-from podling.launcher.machines.agent.agent_server import AgentServer
-from podling.launcher.machines.agent.forwarder import Forwarder
-from podling.launcher.machines.agent.lifecycle import Lifecycle
-from podling.launcher.machines.agent.registrar import Registrar
-from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
-from podling.launcher.machines.agent.reporter import Reporter
-from podling.launcher.machines.agent.store_members import CHANNEL_OPTIONS, StoreMembers
 
 REQUEST_SECONDS = 10.0
 

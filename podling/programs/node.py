@@ -12,27 +12,28 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.low_ports import actual_port
+from podling.cluster import tls
+from podling.cluster.cluster_file import Cluster, NodeEntry, shim_of
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import Layout
+from podling.cluster.roster_watch import RosterWatch
+from podling.cluster.timings import PROFILES
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.launcher import pod_stopping, tls
-from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
-from podling.launcher.images import ImageTable
-from podling.launcher.kubelet.halt_server import HaltServer
-from podling.launcher.kubelet.power_signal import PowerSignal
-from podling.launcher.layout import Layout
-from podling.launcher.machines.roster_watch import RosterWatch
-from podling.launcher.programs.node_network import NodeNetwork, internal_address, machine_address
-from podling.launcher.programs.shared_watches import SharedWatches, replicas_channel
-from podling.launcher.this_machine import ThisMachine
-from podling.launcher.timings import PROFILES
+from podling.launcher import pod_stopping
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.planning.restart_policy import DelayRange
+from podling.node.kubelet.shutdown.power_signal import PowerSignal
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
+from podling.programs.adapters.halt_server import HaltServer
+from podling.programs.adapters.local_cloud_provider import ThisMachine
+from podling.programs.adapters.shared_watches import SharedWatches, replicas_channel
+from podling.programs.node_network import NodeNetwork, internal_address, machine_address
 
 HTTPS = 443
 RESTART_BACKOFF_CAP = 300.0

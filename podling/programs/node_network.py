@@ -6,15 +6,15 @@ from pathlib import Path
 
 from podling.aiokit.components import Component
 from podling.aiokit.tasks import OnDeath
+from podling.cluster import cluster_network
+from podling.cluster.cluster_file import Cluster, NodeEntry
+from podling.cluster.layout import Layout
+from podling.cluster.roster import Machine
+from podling.cluster.roster_watch import RosterWatch
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.launcher import cluster_network
-from podling.launcher.cluster_file import Cluster, NodeEntry
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
-from podling.launcher.layout import Layout
-from podling.launcher.machines.roster import Machine
-from podling.launcher.machines.roster_watch import RosterWatch
 from podling.node.listen_records import ListenRecords
 from podling.node.network.firewall import VXLAN_PORT
 from podling.node.network.peers.links import Links, NodeCredentials

@@ -7,12 +7,17 @@ from functools import partial
 from prometheus_client import CollectorRegistry, ProcessCollector
 
 from podling import __version__
+from podling.admin.agent.remote_volumes import RemoteVolumes
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.cluster import addresses, credentials, roster
+from podling.cluster.cluster_file import Cluster, ReplicaEntry, store_of
+from podling.cluster.layout import Layout
+from podling.cluster.roster_watch import RosterWatch
+from podling.cluster.timings import PROFILES
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
@@ -22,21 +27,22 @@ from podling.controlplane.apiserver.api_server import (
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
-from podling.controlplane.apiserver.cluster_grpc.server import (
+from podling.controlplane.apiserver.discovery import issuer
+from podling.controlplane.apiserver.frontends.grpc.server import (
     ClusterReport,
     GrpcServer,
     GrpcServerConfig,
 )
-from podling.controlplane.apiserver.documents import issuer
+from podling.controlplane.apiserver.frontends.http_server import HttpServerConfig, TlsFiles
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.resources.built_in import built_in
-from podling.controlplane.apiserver.rest.http_server import HttpServerConfig, TlsFiles
-from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
-from podling.controlplane.apiserver.rest.kubelet_logs import KubeletClientFiles
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClientFiles
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.strategies import StrategyConfig
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
 from podling.controlplane.controllers.context import ControllerContext
@@ -51,18 +57,11 @@ from podling.kube.control.informer import InformerFactory
 from podling.kube.control.leader_election import LeaderElectionConfig, LeaderElector
 from podling.kube.control.standby_informers import StandbyInformers
 from podling.kube.encoding.protobuf_encoder import has_message
-from podling.launcher import addresses, credentials
-from podling.launcher.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.agent.remote_volumes import RemoteVolumes
-from podling.launcher.machines.roster_watch import RosterWatch
-from podling.launcher.programs import cluster_report
-from podling.launcher.programs.external_etcd import ExternalEtcd
-from podling.launcher.storage_socket.storage_client import StorageClient
-from podling.launcher.this_machine import ThisMachine
-from podling.launcher.timings import PROFILES
+from podling.programs.adapters import cluster_report
+from podling.programs.adapters.external_etcd import ExternalEtcd
+from podling.programs.adapters.local_cloud_provider import ThisMachine
+from podling.programs.adapters.storage_socket.storage_client import StorageClient
 
 SCHEDULER = User("system:kube-scheduler", (AUTHENTICATED,))
 CONTROLLERS = User("system:kube-controller-manager", (AUTHENTICATED,))

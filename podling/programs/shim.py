@@ -4,8 +4,8 @@ import os
 import sys
 from pathlib import Path
 
-from podling.launcher.cluster_file import SHIM_SUFFIX, Cluster
-from podling.launcher.layout import Layout
+from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
+from podling.cluster.layout import Layout
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
 from podling.node.runtime.shim.process_files import migrate_launcher_state

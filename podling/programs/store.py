@@ -7,11 +7,18 @@ from pathlib import Path
 
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 
+from podling.admin.backups.schedule import ScheduledBackups
 from podling.aiokit import components, ids, scheduling
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
+from podling.cluster import roster
+from podling.cluster.certificates import Authority, Subject
+from podling.cluster.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.timings import PROFILES
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.replica.members.membership import Member
@@ -24,15 +31,8 @@ from podling.controlplane.store.metrics import StoreMetrics
 from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.launcher.backups.schedule import ScheduledBackups
-from podling.launcher.certificates import Authority, Subject
-from podling.launcher.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.programs.embedded_storage import EmbeddedStorage
-from podling.launcher.storage_socket.storage_server import Service, StorageServer
-from podling.launcher.timings import PROFILES
+from podling.programs.adapters.embedded_storage import EmbeddedStorage
+from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
 
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"

@@ -19,7 +19,6 @@ from prometheus_client import CollectorRegistry
 from podling import __version__
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, MASTERS, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import (
     ApiCoreConfig,
@@ -27,10 +26,11 @@ from podling.controlplane.apiserver.api_core_config import (
 )
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
-from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
-from podling.controlplane.apiserver.rest.kubelet_logs import KubeletLogs
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletLogs
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.client.transport import Transport
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta

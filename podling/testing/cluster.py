@@ -11,17 +11,17 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.cluster.api_client import ApiProbe
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import ADMIN
+from podling.cluster.tls import replicas_transport
+from podling.cluster.waiting import wait_for
 from podling.compat import old_names
 from podling.controlplane.controllers import selection
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.launcher.api_probe import ApiProbe
-from podling.launcher.chaos import Chaos
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import ADMIN
+from podling.launcher.chaos.processes import Chaos
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.tls import replicas_transport
-from podling.launcher.waiting import wait_for
 
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 KUBECTL_SECONDS = 90.0

@@ -9,9 +9,9 @@ from typing import Any
 
 from podling import version
 from podling.aiokit import ids
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.errors import LauncherError
-from podling.launcher.layout import Layout
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.launcher.local_cluster import LocalCluster
 from podling.testing.cluster import TestCluster
 

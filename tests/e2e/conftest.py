@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.images import ImageTable
+from podling.cluster.images import ImageTable
 from podling.testing.cluster import TestCluster
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually, fetch

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from podling.launcher.waiting import wait_for
+from podling.cluster.waiting import wait_for
 from tests.ports import free_ports
 
 PODLING = Path(sys.executable).with_name("podling")

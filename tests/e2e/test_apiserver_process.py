@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.waiting import wait_for
+from podling.cluster.waiting import wait_for
 from tests.e2e.pki import Pki
 from tests.e2e.store_members import (
     ENVIRONMENT,

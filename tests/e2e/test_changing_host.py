@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher import cluster_file, credentials
-from podling.launcher.layout import Layout
+from podling.cluster import cluster_file, credentials
+from podling.cluster.layout import Layout
 from tests.e2e.shell import Shell
 from tests.e2e.test_rough_use import SMALL, run_pod
 

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher import cluster_file
+from podling.cluster import cluster_file
+from podling.cluster.layout import Layout
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
 from podling.node.runtime.shim import process_table
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually

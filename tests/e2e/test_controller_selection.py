@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.launcher.cluster_spec import ClusterSpec
+from podling.cluster.cluster_spec import ClusterSpec
 from podling.testing.cluster import TestCluster
 from tests.e2e.shell import Shell
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.launcher.cluster_spec import ClusterSpec
+from podling.cluster.cluster_spec import ClusterSpec
 from podling.launcher.status import observe
 from podling.testing.cluster import TestCluster
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from podling.launcher.images import ImageTable
+from podling.cluster.images import ImageTable
 from podling.testing.cluster import ClusterNamespace, KubectlError, TestCluster
 from podling.testing.clusters import Clusters
 from tests.e2e.conftest import install_guestbook, service_url

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.cluster_file import shim_of
-from podling.launcher.layout import Layout
+from podling.cluster.cluster_file import shim_of
+from podling.cluster.layout import Layout
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.waiting import eventually
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.waiting import wait_for
+from podling.cluster.waiting import wait_for
 from tests.e2e.store_members import (
     ENVIRONMENT,
     ETCDCTL,

@@ -7,7 +7,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from http.client import HTTPException
 
-from podling.launcher.waiting import wait_for
+from podling.cluster.waiting import wait_for
 
 
 def eventually(condition: Callable[[], bool], seconds: float, what: Callable[[], str]) -> None:

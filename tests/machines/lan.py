@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import podling
-from podling.launcher.layout import Layout
+from podling.cluster.layout import Layout
 from tests.e2e.waiting import eventually
 
 T = TypeVar("T")

@@ -8,10 +8,10 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 
-from podling.launcher import cluster_file
-from podling.launcher.api_probe import ApiProbe, ProbeError, ProbeSession
-from podling.simulate import linearizability
-from podling.simulate.histories import Recorder
+from podling.cluster import cluster_file
+from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.simulate.checkers import linearizability
+from podling.simulate.checkers.histories import Recorder
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Machine
 

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import podling
+from podling.cluster.waiting import wait_for
 from podling.controlplane.store.machine import commands
-from podling.launcher.waiting import wait_for
 from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine, join_line
 from tests.machines.register import Register

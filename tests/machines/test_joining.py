@@ -11,16 +11,16 @@ import msgspec
 import pytest
 
 from podling import __version__
+from podling.admin.machines import joining
+from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster import certificates, credentials, roster, tls
+from podling.cluster.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.machine_messages import JoinRequest
+from podling.cluster.roster import MachineError
+from podling.cluster.waiting import Deadline
 from podling.controlplane.store.machine import commands
-from podling.launcher import certificates, credentials, tls
-from podling.launcher.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.machines import joining, roster
-from podling.launcher.machines.messages import JoinRequest
-from podling.launcher.machines.roster import MachineError
-from podling.launcher.machines.tokens import Token
-from podling.launcher.waiting import Deadline
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, Machine, join_line
 

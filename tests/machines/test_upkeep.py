@@ -5,8 +5,7 @@ import shutil
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher import certificates, cluster_file, credentials
-from podling.launcher.machines import roster
+from podling.cluster import certificates, cluster_file, credentials, roster
 from tests.e2e.pki import Pki
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, join_line

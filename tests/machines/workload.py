@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from podling.launcher.waiting import wait_for
+from podling.cluster.waiting import wait_for
 from tests.e2e.echo_pods import ask, pod, service
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Machine

@@ -29,11 +29,11 @@ PARTLY_PUBLIC = {
 NAMED = {
     "podling.aiokit.clock": ("system_wall_clock",),
     "podling.aiokit.ids": ("system_dice", "system_rng"),
-    "podling.launcher.chaos": ("Chaos", "ChaosError"),
-    "podling.launcher.cluster_spec": ("ClusterSpec",),
-    "podling.launcher.errors": ("LauncherError",),
-    "podling.launcher.images": ("ImageTable",),
-    "podling.launcher.layout": ("Layout",),
+    "podling.launcher.chaos.processes": ("Chaos", "ChaosError"),
+    "podling.cluster.cluster_spec": ("ClusterSpec",),
+    "podling.cluster.errors": ("LauncherError",),
+    "podling.cluster.images": ("ImageTable",),
+    "podling.cluster.layout": ("Layout",),
     "podling.launcher.local_cluster": ("ClusterError", "LocalCluster", "Wanted"),
     "podling.launcher.status": ("ClusterStatus", "NodeState", "ReplicaState", "observe"),
 }

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
+from podling.cluster import roster
+from podling.cluster.layout import Layout
 from tests.e2e.conftest import podling
 from tests.e2e.waiting import eventually
 from tests.releases import RELEASES, record, surface

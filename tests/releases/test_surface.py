@@ -9,6 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from podling.cli.main import main
+from podling.compat.import_hook import CHANGED, MOVED
 from podling.launcher.errors import LauncherError
 from tests.releases import RELEASES, surface
 
@@ -156,3 +157,8 @@ def test_old_commands_work_and_are_hidden(tmp_path: Path):
     simulate = ("simulate", "store", "--seed=1", "--steps=60", "--no-shrink")
     assert "violated" in podling(*simulate, "--plant", "skip-fsync")
     assert "--plant" not in podling("simulate", "store", "--help")
+
+
+def test_every_old_module_path_leads_to_todays_module():
+    for old in MOVED.keys() - CHANGED:
+        assert importlib.import_module(old) is importlib.import_module(MOVED[old])

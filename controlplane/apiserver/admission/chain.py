@@ -10,7 +10,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 

@@ -10,15 +10,15 @@ import logging
 
 import orjson
 
-from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
-from podling.controlplane.apiserver.service_claims.service_addresses import (
+from podling.controlplane.apiserver.allocators.node_ports import NodePorts
+from podling.controlplane.apiserver.allocators.service_addresses import (
     AddressClaims,
     ServiceRange,
     address_of,
     claim_key,
 )
-from podling.controlplane.apiserver.service_claims.service_node_ports import ports_of
+from podling.controlplane.apiserver.allocators.service_node_ports import ports_of
+from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import KeyValue, StorageError
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.objects import timestamps

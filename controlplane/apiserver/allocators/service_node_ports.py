@@ -1,7 +1,7 @@
 """Gives the ports of NodePort and LoadBalancer Services a node port each."""
 
+from podling.controlplane.apiserver.allocators.node_ports import RANGE, NodePorts, PortTaken
 from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
-from podling.controlplane.apiserver.service_claims.node_ports import RANGE, NodePorts, PortTaken
 from podling.controlplane.apiserver.strategies.networking.service_validation import (
     HEALTH_CHECK_PORT,
     needs_health_check,

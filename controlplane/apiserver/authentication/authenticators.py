@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import InvalidToken, User
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects import errors
 
 
@@ -49,13 +49,13 @@ class Authenticators:
         Raises errors.Unauthorized for a bearer token that is not good: a client that gets a 401
         fetches a new one, and one that counted as anonymous would look for missing rights.
         """
-        user = authn.identify(certificate)
+        user = users.identify(certificate)
         if self.is_revoked(user):
             raise errors.Unauthorized()
         if not authorization:
             return user
         scheme, _, token = authorization.strip().partition(" ")
-        if user != authn.ANONYMOUS_USER or scheme.lower() != "bearer" or not token.strip():
+        if user != users.ANONYMOUS_USER or scheme.lower() != "bearer" or not token.strip():
             return user
         try:
             return (await self.token(token.strip(), self.audiences)).user

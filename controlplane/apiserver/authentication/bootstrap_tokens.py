@@ -11,9 +11,9 @@ import re
 from collections.abc import Sequence
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.access.authz import Objects
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
+from podling.controlplane.apiserver.authorization.authz import Objects
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 

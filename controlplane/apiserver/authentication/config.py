@@ -5,8 +5,6 @@ from dataclasses import dataclass, field
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Objects
 from podling.controlplane.apiserver.authentication.authenticators import (
     Authenticators,
     TokenAuthenticator,
@@ -19,6 +17,8 @@ from podling.controlplane.apiserver.authentication.service_accounts import (
     ServiceAccountTokens,
 )
 from podling.controlplane.apiserver.authentication.static_tokens import StaticTokens
+from podling.controlplane.apiserver.authorization.authz import Objects
+from podling.controlplane.apiserver.users import User
 
 
 @dataclass(frozen=True, slots=True)

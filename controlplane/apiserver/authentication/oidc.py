@@ -7,7 +7,6 @@ import aiohttp
 import jwt
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.apiserver.access.authn import InvalidToken
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
@@ -16,6 +15,7 @@ from podling.controlplane.apiserver.authentication.oidc_provider import (
     ProviderKeys,
     download,
 )
+from podling.controlplane.apiserver.users import InvalidToken
 
 GOOGLE = "accounts.google.com"
 """Google leaves the scheme out of some tokens' issuer."""

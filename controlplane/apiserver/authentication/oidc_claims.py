@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, InvalidToken, User
 
 NO_PREFIX = "-"
 CLOCK_SKEW = 60.0

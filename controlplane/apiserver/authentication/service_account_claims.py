@@ -10,9 +10,9 @@ import hmac
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import InvalidToken, User
-from podling.controlplane.apiserver.access.authz import Objects
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import Objects
+from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 
@@ -39,7 +39,7 @@ def claims(
         private[bound["kind"].lower()] = _reference(bound)
     if node is not None:
         private["node"] = _reference(node)
-    subject = authn.service_account_username(meta.namespace(account), meta.name(account))
+    subject = users.service_account_username(meta.namespace(account), meta.name(account))
     return {"sub": subject, "aud": list(audiences), PRIVATE: private}
 
 
@@ -50,7 +50,7 @@ def user_of(token: Mapping[str, Any], objects: Objects, now: float) -> User:
         raise InvalidToken("service account token claims are missing")
     namespace, named = str(private.get("namespace")), private["serviceaccount"]
     name = str(named.get("name"))
-    if token.get("sub") != authn.service_account_username(namespace, name):
+    if token.get("sub") != users.service_account_username(namespace, name):
         raise InvalidToken("service account token claims do not match its subject")
     _check_account(objects.get("serviceaccounts", namespace, name), name, named.get("uid"), now)
     for kind, plural in BOUND_KINDS.items():
@@ -92,8 +92,8 @@ def check_time(token: Mapping[str, Any], now: float) -> None:
 
 
 def _user(namespace: str, name: str, uid: str, extra: Mapping[str, tuple[str, ...]]) -> User:
-    groups = (*authn.service_account_groups(namespace), authn.AUTHENTICATED)
-    return User(authn.service_account_username(namespace, name), groups, uid, extra)
+    groups = (*users.service_account_groups(namespace), users.AUTHENTICATED)
+    return User(users.service_account_username(namespace, name), groups, uid, extra)
 
 
 def _check_account(account: Object | None, name: str, uid: object, now: float) -> None:

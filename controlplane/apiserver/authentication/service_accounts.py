@@ -7,11 +7,11 @@ from typing import Any
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.access import service_account_claims
-from podling.controlplane.apiserver.access.authn import InvalidToken, User
-from podling.controlplane.apiserver.access.authz import Objects
+from podling.controlplane.apiserver.authentication import service_account_claims
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
+from podling.controlplane.apiserver.authorization.authz import Objects
+from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects.meta import Object
 
 MOUNTED_SECONDS = 3607

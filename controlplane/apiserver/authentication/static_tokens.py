@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 
-from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.authenticators import Authenticated
+from podling.controlplane.apiserver.users import User
 
 
 class StaticTokens:

@@ -7,7 +7,7 @@ import csv
 import hashlib
 import io
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 
 COLUMNS_MIN = 3
 _HEADERS = [["token", name] for name in ("user", "name", "username", "user name", "user_name")]

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
-from podling.controlplane.apiserver.access.authn import InvalidToken
+from podling.controlplane.apiserver.users import InvalidToken
 
 CACHE_SIZE = 1024
 """Tokens whose signatures are not verified again."""

@@ -8,10 +8,10 @@ them.
 from collections.abc import Mapping
 from typing import Any
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, Authorizer
-from podling.controlplane.apiserver.access.rbac import RbacIndex, aggregate
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer
+from podling.controlplane.apiserver.authorization.rbac import RbacIndex, aggregate
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors, field_selectors, label_selectors, meta
 from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.field_selectors import FieldRequirement, FieldSelector
@@ -70,7 +70,7 @@ def self_subject_rules(review: Object, user: User, index: RbacIndex) -> Object:
     if not namespace:
         raise errors.BadRequest("no namespace on request")
     rules, problems = index.rules_for(user, namespace)
-    is_node = authn.NODES in user.groups
+    is_node = users.NODES in user.groups
     if is_node:
         problems.insert(0, "node authorizer does not support user rule resolution")
     listed = [rule.to_object() for rule in rules]

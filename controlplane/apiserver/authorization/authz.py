@@ -5,8 +5,8 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, field_selectors
 from podling.kube.objects.field_selectors import FieldSelector
@@ -74,7 +74,7 @@ class AuthorizerChain:
         self._authorizers = authorizers
 
     def authorize(self, attributes: Attributes) -> Decision:
-        if authn.MASTERS in attributes.user.groups:
+        if users.MASTERS in attributes.user.groups:
             return ALLOW
         reasons: list[str] = []
         for name, authorizer in self._authorizers.items():

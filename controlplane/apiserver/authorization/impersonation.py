@@ -16,9 +16,10 @@ from urllib.parse import unquote
 
 from msgspec import structs
 
-from podling.controlplane.apiserver.access import authn, authz
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, Authorizer
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization import authz
+from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors, names
 
 HEADERS = "impersonate-"
@@ -79,10 +80,10 @@ def _modes(wanted: User, requestor: User) -> Iterator[str]:
     if node := _node_name(wanted.name):
         if only_name:
             own = requestor.extra.get(_NODE_NAME) == (node,)
-            if own and authn.split_service_account(requestor.name):
+            if own and users.split_service_account(requestor.name):
                 yield "associated-node"
             yield "arbitrary-node"
-    elif authn.split_service_account(wanted.name):
+    elif users.split_service_account(wanted.name):
         if only_name:
             yield "serviceaccount"
     else:
@@ -91,7 +92,7 @@ def _modes(wanted: User, requestor: User) -> Iterator[str]:
 
 
 def _node_name(username: str) -> str:
-    name = username.removeprefix(authn.NODE_PREFIX)
+    name = username.removeprefix(users.NODE_PREFIX)
     return "" if name == username or names.dns_subdomain_errors(name) else name
 
 
@@ -117,17 +118,17 @@ class _Impersonation:
 
     def _allow_name(self, wanted: User) -> User:
         """With the groups that nodes and service accounts always have."""
-        account = authn.split_service_account(wanted.name)
+        account = users.split_service_account(wanted.name)
         if account is not None:
             namespace, name = account
             attributes = self._attributes("serviceaccounts", name)
             self._require(structs.replace(attributes, namespace=namespace))
-            groups = wanted.groups or authn.service_account_groups(namespace)
+            groups = wanted.groups or users.service_account_groups(namespace)
             return replace(wanted, groups=groups)
         if self.mode in ("associated-node", "arbitrary-node"):
             name = "*" if self.mode == "associated-node" else _node_name(wanted.name)
             self._require(self._attributes("nodes", name))
-            return replace(wanted, groups=(authn.NODES,))
+            return replace(wanted, groups=(users.NODES,))
         self._require(self._attributes("users", wanted.name))
         return wanted
 
@@ -138,9 +139,9 @@ class _Impersonation:
                     self._attributes("groups", ""),
                     "impersonating the empty string group is not allowed",
                 )
-            if authn.MASTERS in groups:
+            if users.MASTERS in groups:
                 self._refuse(
-                    self._attributes("groups", authn.MASTERS),
+                    self._attributes("groups", users.MASTERS),
                     "impersonating the system:masters group is not allowed",
                 )
             if len(groups) >= _MANY and self._may(self._attributes("groups", "*")):
@@ -188,12 +189,12 @@ class _Impersonation:
 
 def _with_authentication(user: User) -> tuple[str, ...]:
     """Adds `system:authenticated` or `system:unauthenticated`, one of which every user has."""
-    if user.name == authn.ANONYMOUS:
-        missing = authn.UNAUTHENTICATED
-    elif authn.UNAUTHENTICATED in user.groups:
+    if user.name == users.ANONYMOUS:
+        missing = users.UNAUTHENTICATED
+    elif users.UNAUTHENTICATED in user.groups:
         return user.groups
     else:
-        missing = authn.AUTHENTICATED
+        missing = users.AUTHENTICATED
     return user.groups if missing in user.groups else (*user.groups, missing)
 
 

@@ -6,12 +6,12 @@ document "Using Node Authorization"; texts as kube-apiserver 1.37 sends them.
 
 from collections.abc import Callable
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authz import ALLOW, DENY, Attributes, Decision
-from podling.controlplane.apiserver.access.bootstrap_policy.policy import NODE_RULES
-from podling.controlplane.apiserver.access.node_graph import NodeGraph
-from podling.controlplane.apiserver.access.pod_references import Reference
-from podling.controlplane.apiserver.access.policy_rules import RuleSet
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import ALLOW, DENY, Attributes, Decision
+from podling.controlplane.apiserver.authorization.bootstrap_policy.policy import NODE_RULES
+from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
+from podling.controlplane.apiserver.authorization.pod_references import Reference
+from podling.controlplane.apiserver.authorization.policy_rules import RuleSet
 
 LEASE_NAMESPACE = "kube-node-lease"
 
@@ -43,7 +43,7 @@ class NodeAuthorizer:
         }
 
     def authorize(self, attributes: Attributes) -> Decision:
-        if authn.NODES not in attributes.user.groups:
+        if users.NODES not in attributes.user.groups:
             return DENY
         node = attributes.user.node_name
         if not node:

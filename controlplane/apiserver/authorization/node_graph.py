@@ -10,8 +10,8 @@ deletions, in the order of events. Source: the Kubernetes document "Using Node A
 
 from collections.abc import Iterable
 
-from podling.controlplane.apiserver.access import pod_references
-from podling.controlplane.apiserver.access.pod_references import Reference
+from podling.controlplane.apiserver.authorization import pod_references
+from podling.controlplane.apiserver.authorization.pod_references import Reference
 from podling.kube.objects import meta
 from podling.kube.objects.meta import MIRROR, Object
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any
 
-from podling.controlplane.apiserver.access.authz import Attributes
+from podling.controlplane.apiserver.authorization.authz import Attributes
 from podling.kube.objects.meta import Object
 
 ALL = "*"

@@ -11,10 +11,10 @@ Source: the Kubernetes document "Using RBAC Authorization"; texts as kube-apiser
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, Decision
-from podling.controlplane.apiserver.access.policy_rules import PolicyRule, RuleSet, rules_of
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import Attributes, Decision
+from podling.controlplane.apiserver.authorization.policy_rules import PolicyRule, RuleSet, rules_of
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -82,7 +82,7 @@ class Binding:
             elif kind == "ServiceAccount" and (
                 namespace := subject.get("namespace") or self.namespace
             ):
-                account = authn.service_account_username(namespace, name)
+                account = users.service_account_username(namespace, name)
                 yield Grant(False, account, f'{text}/{namespace}"')
 
     def grant_to(self, user: User) -> str:
@@ -155,11 +155,11 @@ class RbacIndex:
             scope = self._by_subject.get(place)
             if scope is None:
                 continue
-            users, groups = scope
-            if found := users.get(user.name):
+            by_user, by_group = scope
+            if found := by_user.get(user.name):
                 yield from found.values()
             for group in user.groups:
-                if found := groups.get(group):
+                if found := by_group.get(group):
                     yield from found.values()
 
     def role(self, ref: RoleRef) -> RuleSet:

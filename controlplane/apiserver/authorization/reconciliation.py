@@ -7,8 +7,8 @@ what upstream does where it is silent.
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from podling.controlplane.apiserver.access import policy_rules
-from podling.controlplane.apiserver.access.policy_rules import PolicyRule
+from podling.controlplane.apiserver.authorization import policy_rules
+from podling.controlplane.apiserver.authorization.policy_rules import PolicyRule
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 

@@ -3,7 +3,7 @@
 While it selects no pod, each node's service proxy leads it to the node's own DNS server.
 """
 
-from podling.controlplane.apiserver.bootstrap import FirstObject
+from podling.controlplane.apiserver.bootstrap.system_objects import FirstObject
 from podling.kube.kinds import SERVICE
 
 NAME = "kube-dns"

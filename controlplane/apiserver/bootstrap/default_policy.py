@@ -7,14 +7,14 @@ the section "Auto-reconciliation" of the Kubernetes document "Using RBAC Authori
 import contextlib
 from collections.abc import Iterable
 
-from podling.controlplane.apiserver.access import reconciliation
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.bootstrap_policy import policy
-from podling.controlplane.apiserver.new_objects import NewObjects
+from podling.controlplane.apiserver.authorization import reconciliation
+from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
+from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
 from podling.controlplane.apiserver.registry.registry import Call, Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object

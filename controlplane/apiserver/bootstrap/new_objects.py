@@ -10,12 +10,12 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.registry import object_meta
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import TRANSACTION_MAX, Put, Storage
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.patches import managed_fields

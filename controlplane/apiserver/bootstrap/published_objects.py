@@ -6,7 +6,7 @@ its legacy token tracking controller, and the aggregator's automatic registratio
 
 import re
 
-from podling.controlplane.apiserver.bootstrap import FirstObject
+from podling.controlplane.apiserver.bootstrap.system_objects import FirstObject
 from podling.kube import kinds
 from podling.kube.objects import timestamps
 

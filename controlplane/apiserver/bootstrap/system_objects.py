@@ -13,15 +13,15 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from podling.aiokit.backoff import Backoff
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.new_objects import NewObjects
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
 from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import KeyValue, StorageError
 from podling.controlplane.apiserver.strategies import flow_control_objects
 from podling.controlplane.apiserver.strategies.core.classes import SYSTEM_PRIORITIES
+from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import (
     FLOW_SCHEMA,
     NAMESPACE,
@@ -42,7 +42,7 @@ SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 NAMESPACE_NAME = "default"
 SERVICE_NAME = "kubernetes"
 HTTPS = 443
-USER = User("system:apiserver", (authn.MASTERS, authn.AUTHENTICATED))
+USER = User("system:apiserver", (users.MASTERS, users.AUTHENTICATED))
 
 
 #: Brings the default roles and bindings up to date. Raises ApiError or StorageError.

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.ids import IdSource
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.custom_resources.served_definitions import ServedDefinitions
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.registry.collection_deletion import delete_all
@@ -23,6 +22,7 @@ from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.custom import storage_prefix
 from podling.controlplane.apiserver.resources.webhook_conversion import CallWebhook
 from podling.controlplane.apiserver.storage.interface import Storage, StorageError
+from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.kind_cache import prefix_end
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.custom import establishment

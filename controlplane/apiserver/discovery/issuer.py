@@ -6,7 +6,7 @@ from typing import Any
 
 import orjson
 
-from podling.controlplane.apiserver.documents.discovery import Document
+from podling.controlplane.apiserver.discovery.discovery import Document
 
 CONFIGURATION = "/.well-known/openid-configuration"
 KEYS = "/openid/v1/jwks"

@@ -18,8 +18,8 @@ from typing import Any
 
 import orjson
 
-from podling.controlplane.apiserver.documents import gnostic, swagger
-from podling.controlplane.apiserver.documents.discovery import Document
+from podling.controlplane.apiserver.discovery import gnostic, swagger
+from podling.controlplane.apiserver.discovery.discovery import Document
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.negotiation import JSON, PatchType
 from podling.controlplane.apiserver.resources.catalogue import Catalogue

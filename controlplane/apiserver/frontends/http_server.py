@@ -24,14 +24,18 @@ from podling.aiokit import http_upgrade
 from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
 from podling.aiokit.anonymous_peers import AnonymousPeers
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.controlplane.apiserver.access import impersonation
-from podling.controlplane.apiserver.access.authn import ANONYMOUS, ANONYMOUS_USER, User, identify
 from podling.controlplane.apiserver.authentication import web_socket_tokens
+from podling.controlplane.apiserver.authorization import impersonation
+from podling.controlplane.apiserver.frontends import web_socket_body
+from podling.controlplane.apiserver.frontends.request_bodies import (
+    BodyBudget,
+    BodyShare,
+    RequestBody,
+)
+from podling.controlplane.apiserver.frontends.stream_sink import StreamSink, WriteCoalescer
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
-from podling.controlplane.apiserver.rest import web_socket_body
-from podling.controlplane.apiserver.rest.request_bodies import BodyBudget, BodyShare, RequestBody
 from podling.controlplane.apiserver.rest.request_handler import error_response
-from podling.controlplane.apiserver.rest.stream_sink import StreamSink, WriteCoalescer
+from podling.controlplane.apiserver.users import ANONYMOUS, ANONYMOUS_USER, User, identify
 from podling.kube.objects import errors
 
 KEEP_ALIVE = 120.0

@@ -9,9 +9,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
 from podling.aiokit.deadlines import Deadlines
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Stream
-from podling.controlplane.apiserver.rest.pipe import Pipe
+from podling.controlplane.apiserver.users import User
 from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError
 
 

@@ -8,9 +8,9 @@ import base64
 from aiohttp import WSCloseCode, web
 
 from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.request.negotiation import JSON, PROTOBUF
-from podling.controlplane.apiserver.rest.pipe import Pipe
 
 BINARY, BASE64 = "binary.k8s.io", "base64.binary.k8s.io"
 LENGTH_BYTES = 4

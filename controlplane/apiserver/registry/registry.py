@@ -23,17 +23,16 @@ import orjson
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
-from podling.controlplane.apiserver.registry import deletion, object_meta, version_rules
-from podling.controlplane.apiserver.registry.admission import (
+from podling.controlplane.apiserver.admission.chain import (
     CREATE,
     DELETE,
     UPDATE,
     Admission,
     AdmissionChain,
 )
-from podling.controlplane.apiserver.registry.resource_quota import ResourceQuota
+from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
+from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
+from podling.controlplane.apiserver.registry import deletion, object_meta, version_rules
 from podling.controlplane.apiserver.registry.write_hooks import NoHook, WriteHook
 from podling.controlplane.apiserver.request.options import DeleteOptions, WriteOptions
 from podling.controlplane.apiserver.resources.record import Resource
@@ -46,6 +45,7 @@ from podling.controlplane.apiserver.storage.interface import (
     WriteResult,
 )
 from podling.controlplane.apiserver.strategies.strategy import Strategy, WriteContext
+from podling.controlplane.apiserver.users import User
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, generated_names, meta, timestamps

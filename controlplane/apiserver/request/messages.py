@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 import orjson
 from msgspec import Struct, field
 
-from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User
 from podling.controlplane.apiserver.request.negotiation import JSON
+from podling.controlplane.apiserver.users import ANONYMOUS_USER, User
 from podling.kube.objects.errors import ApiError
 
 if TYPE_CHECKING:

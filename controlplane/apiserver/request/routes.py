@@ -21,8 +21,8 @@ from urllib.parse import unquote
 
 from msgspec import Struct
 
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes
+from podling.controlplane.apiserver.authorization.authz import Attributes
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import field_selectors
 from podling.kube.objects.field_selectors import FieldSelector
 

@@ -8,9 +8,9 @@
 
 from collections.abc import Awaitable, Callable
 
-from podling.controlplane.apiserver.documents.discovery import Discovery, Document
-from podling.controlplane.apiserver.documents.issuer import IssuerDocuments
-from podling.controlplane.apiserver.documents.openapi import OpenApi
+from podling.controlplane.apiserver.discovery.discovery import Discovery, Document
+from podling.controlplane.apiserver.discovery.issuer import IssuerDocuments
+from podling.controlplane.apiserver.discovery.openapi import OpenApi
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.request.routes import Route

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from msgspec import Struct
 
-from podling.controlplane.apiserver.access.authn import MASTERS, User
+from podling.controlplane.apiserver.users import MASTERS, User
 from podling.kube.objects import errors
 
 READING = frozenset({"get", "list", "watch", "head"})

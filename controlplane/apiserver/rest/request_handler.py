@@ -23,12 +23,13 @@ from podling.controlplane.apiserver.request.messages import (
 )
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
-from podling.controlplane.apiserver.rest import serving, streams
+from podling.controlplane.apiserver.rest import serving
+from podling.controlplane.apiserver.rest.handlers import streams
+from podling.controlplane.apiserver.rest.handlers.subresources import RestSubresources
+from podling.controlplane.apiserver.rest.handlers.unstored import Handler
 from podling.controlplane.apiserver.rest.in_flight import READING, InFlight
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
 from podling.controlplane.apiserver.rest.responses import Responses
-from podling.controlplane.apiserver.rest.subresources import RestSubresources
-from podling.controlplane.apiserver.rest.unstored import Handler
 from podling.controlplane.apiserver.storage import api_errors
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.kube.kinds import Kind

@@ -1,6 +1,6 @@
 """Roles and bindings; who may write them is for admission to say."""
 
-from podling.controlplane.apiserver.access import rbac_validation
+from podling.controlplane.apiserver.strategies import rbac_validation
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.kube.objects import names

@@ -5,7 +5,7 @@ Source: the types of `rbac/v1`; texts as kube-apiserver 1.37 sends them.
 
 from collections.abc import Iterator
 
-from podling.controlplane.apiserver.access.rbac import GROUP
+from podling.controlplane.apiserver.authorization.rbac import GROUP
 from podling.kube.objects import label_selectors, meta, names
 from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object

@@ -25,7 +25,7 @@ from typing import Any, Protocol
 
 from msgspec import Struct
 
-from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, User
+from podling.controlplane.apiserver.users import ANONYMOUS_USER, User
 from podling.kube.kinds import Kind
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object

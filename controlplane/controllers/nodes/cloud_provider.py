@@ -1,7 +1,7 @@
 """What a cluster needs of the place where its nodes run (upstream: the cloud provider interface).
 
-A provider is handed to the controllers by their caller; `podling.launcher.this_machine` is
-the one of a cluster on one machine.
+A provider is handed to the controllers by their caller.
+`podling.programs.adapters.local_cloud_provider` is the provider of a cluster on one machine.
 """
 
 from collections.abc import Mapping

@@ -14,8 +14,8 @@ from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers.node_facts import Recorder
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.eviction import victims
-from podling.node.kubelet.eviction.thresholds import Observation, Pressure, Shortage
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
+from podling.node.kubelet.planning.eviction_thresholds import Observation, Pressure, Shortage
 from podling.node.kubelet.planning.pod_view import Eviction
 from podling.node.kubelet.pods.pod_workers import PodWorkers
 from podling.node.kubelet.stats import machine_stats

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from podling.kube.objects import meta, pod_resources, quantity
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import LIMITS, REQUESTS
-from podling.node.kubelet.eviction.thresholds import Shortage
 from podling.node.kubelet.planning import admission, pod_spec, resources
+from podling.node.kubelet.planning.eviction_thresholds import Shortage
 from podling.node.kubelet.planning.pod_view import Eviction
 
 EVICTED = "Evicted"

@@ -31,9 +31,9 @@ from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
 from podling.node.kubelet.planning.runtime_status import PodRuntime
+from podling.node.kubelet.server.stream_handlers import StreamHandlers
+from podling.node.kubelet.server.token_access import TokenAccess
 from podling.node.kubelet.stats.stats_provider import StatsProvider
-from podling.node.kubelet.streaming.stream_handlers import StreamHandlers
-from podling.node.kubelet.token_access import TokenAccess
 
 GROUP = "system:masters"
 REQUEST_LINE_MAX = 256 << 10

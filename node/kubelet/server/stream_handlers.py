@@ -18,7 +18,7 @@ from aiohttp import WSMsgType, web
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Connection, UpgradeError
 from podling.aiokit.tasks import TaskSet
-from podling.node.kubelet.streaming.stream_requests import (
+from podling.node.kubelet.server.stream_requests import (
     StreamRequestError,
     StreamRequests,
     streams_wanted,

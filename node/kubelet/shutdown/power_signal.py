@@ -4,7 +4,7 @@ import asyncio
 import signal
 
 from podling.aiokit.tasks import TaskSet
-from podling.node.kubelet.pods.node_shutdown import NodeShutdown
+from podling.node.kubelet.shutdown.node_shutdown import NodeShutdown
 
 
 class PowerSignal:

@@ -21,11 +21,11 @@ from podling.node.runtime.cri import (
 )
 from podling.node.runtime.cri.container_images import ContainerImages
 from podling.node.runtime.cri.cri_errors import Code, CriError
+from podling.node.runtime.cri.nri.plugins import Plugins
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
-from podling.node.runtime.nri.plugins import Plugins
 from podling.node.runtime.nripb import nri_pb2 as nri
 from podling.node.runtime.shim.protocol import ErrorCode, ExecSpec, ShimError
 from podling.node.runtime.streaming.process_streams import Wanted

@@ -26,12 +26,12 @@ from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.image_calls import ImageCalls
 from podling.node.runtime.cri.images import ImageTable
 from podling.node.runtime.cri.node_calls import NodeCalls
+from podling.node.runtime.cri.nri.plugins import Plugins
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.record_files import RecordFiles
 from podling.node.runtime.cri.sandbox_calls import SandboxCalls, host_ports
 from podling.node.runtime.cri.shim_client import ShimClient, ShimGone
 from podling.node.runtime.cri.stats.stats_calls import StatsCalls
-from podling.node.runtime.nri.plugins import Plugins
 from podling.node.runtime.shim.protocol import ProcessRecord, ShimError
 from podling.node.runtime.shim.server import SOCKET_PATH_LIMIT
 from podling.node.runtime.streaming.streaming_server import StreamingServer

@@ -19,6 +19,7 @@ from ipaddress import IPv4Address
 from podling.aiokit.clock import WallClock
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import child, process_table
+from podling.node.runtime.shim.attachments import Attachment
 from podling.node.runtime.shim.isolation.capabilities import Way
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
@@ -37,7 +38,6 @@ from podling.node.runtime.shim.protocol import (
 from podling.node.runtime.shim.reaper import Reaper
 from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
 from podling.node.runtime.shim.stdio import standard_streams
-from podling.node.runtime.shim.stdio.attachments import Attachment
 from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink, Throttle
 from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised, decode_status

@@ -3,10 +3,10 @@
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
 
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.roster import Machine, MachineError
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.machines.roster import Machine, MachineError
 
 
 def check(cluster: Cluster, machine: Machine, nodes: Iterable[Object]) -> None:

@@ -5,10 +5,10 @@ from typing import TypeVar
 import aiohttp
 import msgspec
 
-from podling.launcher import tls
-from podling.launcher.addresses import AGENT_PORT
-from podling.launcher.layout import Layout
-from podling.launcher.machines.roster import Machine
+from podling.cluster import tls
+from podling.cluster.addresses import AGENT_PORT
+from podling.cluster.layout import Layout
+from podling.cluster.roster import Machine
 
 T = TypeVar("T")
 

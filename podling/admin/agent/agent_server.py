@@ -8,18 +8,18 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from podling.admin.agent.registrar import Registrar
+from podling.admin.agent.reporter import Reporter
 from podling.aiokit.web_server import WebServer
+from podling.cluster.addresses import AGENT_PORT
+from podling.cluster.cluster_file import AGENT
+from podling.cluster.credentials import MACHINE_UID, MACHINES, MASTERS
+from podling.cluster.layout import Layout
+from podling.cluster.machine_messages import JoinRequest
+from podling.cluster.roster import Machine, MachineError, TryAgain
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
-from podling.launcher.addresses import AGENT_PORT
-from podling.launcher.cluster_file import AGENT
-from podling.launcher.credentials import MACHINE_UID, MACHINES, MASTERS
-from podling.launcher.layout import Layout
-from podling.launcher.machines.agent.registrar import Registrar
-from podling.launcher.machines.agent.reporter import Reporter
-from podling.launcher.machines.messages import JoinRequest
-from podling.launcher.machines.roster import Machine, MachineError, TryAgain
 
 BODY_MAX = 64 * 1024
 IDLE_SECONDS = 30.0

@@ -9,8 +9,8 @@ import contextlib
 import socket
 from collections.abc import Iterable
 
+from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.aiokit.tasks import TaskSet
-from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
 
 DIAL_SECONDS = 2.0
 CHUNK_BYTES = 256 * 1024

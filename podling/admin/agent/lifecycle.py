@@ -9,16 +9,16 @@ import logging
 
 import aiohttp
 
+from podling.admin.agent import agent_client
+from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.launcher import certificates, credentials, supervision
-from podling.launcher.cluster_file import AGENT, Cluster
-from podling.launcher.layout import Layout
-from podling.launcher.machines import membership
-from podling.launcher.machines.agent import agent_client
-from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
-from podling.launcher.machines.roster import Machine
-from podling.launcher.private_files import write_private
+from podling.cluster import certificates, credentials, membership
+from podling.cluster.cluster_file import AGENT, Cluster
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
+from podling.cluster.roster import Machine
+from podling.launcher import supervision
 
 log = logging.getLogger(__name__)
 

@@ -13,8 +13,18 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, replace
 
 from podling import __version__
+from podling.admin.agent import address_checks, agent_client
+from podling.admin.agent.replica_monitor import ReplicaMonitor
+from podling.admin.agent.store_members import StoreMembers
+from podling.admin.machines import tokens, upgrades
+from podling.admin.machines.tokens import Grant, Token
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.cluster import certificates, credentials, membership
+from podling.cluster.cluster_file import AGENT, HOLLOW_LABEL, Cluster
+from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.machine_messages import JoinRequest, Offer, Report
+from podling.cluster.roster import CONFIG_MAP, KEY, NAMESPACE, Machine, MachineError, Roster
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
@@ -22,23 +32,6 @@ from podling.kube.encoding import config_files
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
-from podling.launcher import certificates, credentials
-from podling.launcher.cluster_file import AGENT, HOLLOW_LABEL, Cluster
-from podling.launcher.layout import ADMIN, Layout
-from podling.launcher.machines import membership, tokens, upgrades
-from podling.launcher.machines.agent import address_checks, agent_client
-from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
-from podling.launcher.machines.agent.store_members import StoreMembers
-from podling.launcher.machines.messages import JoinRequest, Offer, Report
-from podling.launcher.machines.roster import (
-    CONFIG_MAP,
-    KEY,
-    NAMESPACE,
-    Machine,
-    MachineError,
-    Roster,
-)
-from podling.launcher.machines.tokens import Grant, Token
 from podling.node.network.firewall import VXLAN_PORT
 
 log = logging.getLogger(__name__)

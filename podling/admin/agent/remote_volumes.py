@@ -1,12 +1,12 @@
 """Volume folders over several machines: the agent of the machine with the disk does the work."""
 
+from podling.admin.agent import agent_client
+from podling.cluster import roster
+from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.roster import Machine
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
-from podling.launcher.layout import ADMIN, Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.agent import agent_client
-from podling.launcher.machines.roster import Machine
 
 TIMEOUT = 20.0
 """Seconds; a removal that takes longer goes on, and is asked for again."""

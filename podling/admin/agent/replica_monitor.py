@@ -11,13 +11,13 @@ from http import HTTPStatus
 
 import aiohttp
 
+from podling.admin.agent import agent_client
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.launcher.addresses import API_PORT
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.agent import agent_client
-from podling.launcher.machines.messages import Hello
-from podling.launcher.machines.roster import Machine, Roster
+from podling.cluster import roster
+from podling.cluster.addresses import API_PORT
+from podling.cluster.layout import Layout
+from podling.cluster.machine_messages import Hello
+from podling.cluster.roster import Machine, Roster
 
 log = logging.getLogger(__name__)
 

@@ -8,22 +8,22 @@ from dataclasses import dataclass
 import aiohttp
 
 from podling import __version__
+from podling.admin.agent import agent_client
+from podling.admin.agent.replica_monitor import ReplicaMonitor
+from podling.admin.agent.store_members import StoreMembers
+from podling.admin.backups import schedule
+from podling.admin.machines import tunnel_probe
 from podling.aiokit.clock import WallClock
+from podling.cluster import addresses, certificates, membership
+from podling.cluster.cluster_file import AGENT, Cluster
+from podling.cluster.credentials import MACHINE_UID
+from podling.cluster.layout import Layout
+from podling.cluster.machine_messages import Hello, Link, Report
+from podling.cluster.roster import Machine
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
-from podling.launcher import addresses, certificates
-from podling.launcher.backups import schedule
-from podling.launcher.cluster_file import AGENT, Cluster
-from podling.launcher.credentials import MACHINE_UID
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
-from podling.launcher.machines import membership, tunnel_probe
-from podling.launcher.machines.agent import agent_client
-from podling.launcher.machines.agent.replica_monitor import ReplicaMonitor
-from podling.launcher.machines.agent.store_members import StoreMembers
-from podling.launcher.machines.messages import Hello, Link, Report
-from podling.launcher.machines.roster import Machine
 from podling.launcher.status import STATE_PATH
 from podling.node.network.firewall import VXLAN_PORT
 from podling.node.runtime.shim import protocol

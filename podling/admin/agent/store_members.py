@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 
 import grpc.aio
 
+from podling.cluster.roster import Machine, MachineError, TryAgain
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
 from podling.controlplane.store import errors
-from podling.launcher.machines.roster import Machine, MachineError, TryAgain
 
 log = logging.getLogger(__name__)
 

@@ -25,7 +25,18 @@ from urllib.parse import quote
 
 import grpc.aio
 
+from podling.admin.backups import inheritance, schedule, snapshot_download
+from podling.admin.backups.schedule import Schedule
+from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
+from podling.cluster import cluster_file, cluster_spec
+from podling.cluster.cluster_file import Cluster, store_of
+from podling.cluster.cluster_network import ClusterNetwork
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import replacing, write_private
+from podling.cluster.waiting import reported
 from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
 from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
 from podling.controlplane.store.offline import replay
@@ -33,19 +44,8 @@ from podling.controlplane.store.offline import restore as store_restore
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.launcher import cluster_file, cluster_spec, outdated
-from podling.launcher.backups import inheritance, schedule
-from podling.launcher.backups.schedule import Schedule
-from podling.launcher.cluster_file import Cluster, store_of
-from podling.launcher.cluster_network import ClusterNetwork
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.errors import LauncherError
+from podling.launcher import outdated
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
-from podling.launcher.machines.administration import check_administers
-from podling.launcher.private_files import replacing, write_private
-from podling.launcher.store import snapshot_download
-from podling.launcher.waiting import reported
 
 FORMAT = 1
 VERSION = "version"

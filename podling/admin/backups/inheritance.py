@@ -4,9 +4,9 @@ import dataclasses
 from collections.abc import Set
 from typing import Any
 
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.errors import LauncherError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
 
 NEVER = frozenset({"machine", "established"})
 """The fields of `Cluster` that have a default but are no settings."""

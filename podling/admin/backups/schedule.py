@@ -15,9 +15,9 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
 from podling.launcher import supervision
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import write_private
 
 log = logging.getLogger(__name__)
 

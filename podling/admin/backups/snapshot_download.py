@@ -10,11 +10,11 @@ from pathlib import Path
 import grpc
 import grpc.aio
 
+from podling.cluster.errors import LauncherError
 from podling.controlplane.etcdpb import auth_pb2, auth_pb2_grpc, rpc_pb2, rpc_pb2_grpc
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.saved_snapshot import SnapshotWriter
 from podling.controlplane.wal.disk import Disk
-from podling.launcher.errors import LauncherError
 
 _OPTIONS = (
     ("grpc.max_receive_message_length", -1),

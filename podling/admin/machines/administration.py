@@ -4,16 +4,16 @@ import json
 from collections.abc import Callable
 from http import HTTPStatus
 
+from podling.admin.machines import tokens
+from podling.admin.machines.tokens import Grant, Token
 from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
-from podling.launcher import cluster_file
-from podling.launcher.addresses import AGENT_PORT
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.layout import Layout
-from podling.launcher.machines import membership, roster, tokens
-from podling.launcher.machines.roster import Machine, MachineError, Roster
-from podling.launcher.machines.tokens import Grant, Token
-from podling.launcher.waiting import reported
+from podling.cluster import cluster_file, membership, roster
+from podling.cluster.addresses import AGENT_PORT
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.layout import Layout
+from podling.cluster.roster import Machine, MachineError, Roster
+from podling.cluster.waiting import reported
 
 SECRETS = f"/api/v1/namespaces/{roster.NAMESPACE}/secrets"
 REQUEST_SECONDS = 30.0

@@ -4,20 +4,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-import msgspec
-
+from podling.cluster import machine_reports
+from podling.cluster.api_client import ApiProbe
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
+from podling.cluster.machine_messages import CLOCK_SKEW_MAX, Report
+from podling.cluster.roster import Machine
 from podling.kube.objects import timestamps
 from podling.launcher import status
-from podling.launcher.addresses import AGENT_PORT
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Report
-from podling.launcher.machines.roster import Machine
 
-ASK_SECONDS = 7.0
-"""An agent tries its own links before it answers."""
 EXPIRY_WARNING = 14 * 24 * 3600.0
 STORE_PROBLEMS = {
     "learner": "its store is a learner, and votes once it has caught up with the leader",
@@ -37,22 +32,13 @@ class MachineState:
 
 def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
     """Ask every machine, all at once; this needs no quorum. Raises MachineError."""
-    machines, probe = roster.load(layout).machines, ApiProbe.of(layout)
-    with ThreadPoolExecutor(len(machines)) as pool:
-        reports = [pool.submit(_report, probe, each) for each in machines]
-        ready = status.readiness(cluster, probe, ASK_SECONDS)
+    with ThreadPoolExecutor(1) as pool:
+        reports = pool.submit(machine_reports.collect, layout)
+        ready = status.readiness(cluster, ApiProbe.of(layout), machine_reports.ASK_SECONDS)
         return [
-            MachineState(each, report.result(), ready.get(each.node_name, "Unknown"))
-            for each, report in zip(machines, reports, strict=True)
+            MachineState(machine, report, ready.get(machine.node_name, "Unknown"))
+            for machine, report in reports.result()
         ]
-
-
-def _report(probe: ApiProbe, machine: Machine) -> Report | None:
-    try:
-        answer = probe.get(machine.address, AGENT_PORT, "/v1/report?links", ASK_SECONDS)
-        return msgspec.json.decode(answer, type=Report)
-    except (ProbeError, msgspec.DecodeError):
-        return None
 
 
 def problems(

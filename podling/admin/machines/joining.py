@@ -15,20 +15,20 @@ from typing import Any
 import msgspec
 
 from podling import __version__
+from podling.admin.machines import tokens, tunnel_probe
+from podling.admin.machines.tokens import Token
 from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
-from podling.launcher import addresses, certificates, cluster_file, credentials
-from podling.launcher.addresses import AGENT_PORT
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.cluster_network import ClusterNetwork
-from podling.launcher.layout import Layout
-from podling.launcher.machines import membership, roster, tokens, tunnel_probe
-from podling.launcher.machines.messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
-from podling.launcher.machines.roster import Machine, MachineError
-from podling.launcher.machines.tokens import Token
-from podling.launcher.private_files import write_private
-from podling.launcher.waiting import Deadline
+from podling.cluster import addresses, certificates, cluster_file, credentials, membership, roster
+from podling.cluster.addresses import AGENT_PORT
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.cluster_network import ClusterNetwork
+from podling.cluster.layout import Layout
+from podling.cluster.machine_messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
+from podling.cluster.private_files import write_private
+from podling.cluster.roster import Machine, MachineError
+from podling.cluster.waiting import Deadline
 
 PROBE_SECONDS = 8.0
 REQUEST_SECONDS = 30.0

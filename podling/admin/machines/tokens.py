@@ -12,8 +12,8 @@ import re
 from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
+from podling.cluster.roster import NAMESPACE, Machine, MachineError
 from podling.kube.objects import timestamps
-from podling.launcher.machines.roster import NAMESPACE, Machine, MachineError
 
 SECRET_TYPE = "podling.io/join-token"
 PREFIX = "join-token-"

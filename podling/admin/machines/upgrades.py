@@ -8,9 +8,9 @@ itself when the last replica is new.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from podling.launcher.machines.diagnosis import MachineState
-from podling.launcher.machines.messages import version_skew
-from podling.launcher.machines.roster import Machine, MachineError
+from podling.admin.machines.diagnosis import MachineState
+from podling.cluster.machine_messages import version_skew
+from podling.cluster.roster import Machine, MachineError
 
 
 @dataclass(frozen=True, slots=True)

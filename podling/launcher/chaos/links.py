@@ -1,6 +1,6 @@
 """Cuts, delays and loses the packets between this machine and another, on purpose.
 
-    python -m podling.launcher.machines.link_faults LOCK FAULT_AS_JSON
+    python -m podling.launcher.chaos.links LOCK FAULT_AS_JSON
 
 iptables hands the packets to this process (NFQUEUE), which accepts them late or drops them. Without
 a listener the rules are bypassed, so a fault ends with its process, however that ends. netem would
@@ -27,16 +27,16 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from podling.aiokit import ids
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import Cluster
+from podling.cluster import membership, roster
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.roster import Machine, MachineError
 from podling.launcher.forking import process_lock
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.machines import membership, roster
-from podling.launcher.machines.roster import Machine, MachineError
 
 PREFIX = "link-fault-"
 """Of the name of the process; the other machine's follows."""
-MODULE = "podling.launcher.machines.link_faults"
+MODULE = "podling.launcher.chaos.links"
 IN_FORCE = "in force"
 ASK_SECONDS = 2.0
 

@@ -11,17 +11,17 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from podling.cluster import machine_reports
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import AGENT, HOLLOW_NODES, Cluster, member_of, shim_of, store_of
+from podling.cluster.errors import LauncherError
+from podling.cluster.private_files import write_private
+from podling.cluster.waiting import wait_for
 from podling.compat import old_names
 from podling.kube.kinds import POD
 from podling.launcher import outdated
-from podling.launcher.api_probe import ApiProbe, ProbeError
-from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, Cluster, member_of, shim_of, store_of
-from podling.launcher.errors import LauncherError
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.machines import diagnosis
-from podling.launcher.private_files import write_private
 from podling.launcher.status import observe
-from podling.launcher.waiting import wait_for
 from podling.node.runtime.shim import leftovers, process_table
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
 
@@ -153,9 +153,9 @@ class Chaos:
 
     def _elsewhere(self, cluster: Cluster) -> str:
         """Where the leader is, if another machine has it."""
-        for state in diagnosis.observe(self._layout, cluster) if cluster.machine else ():
-            if state.report and state.report.store == "leader":
-                return f"the leader is on the machine {state.machine.name}; run this command there"
+        for machine, report in machine_reports.collect(self._layout) if cluster.machine else ():
+            if report and report.store == "leader":
+                return f"the leader is on the machine {machine.name}; run this command there"
         return "there is no leader now; see: podling status"
 
     def _by_role(self, cluster: Cluster, role: str) -> Target:

@@ -9,6 +9,6 @@ DIRECTORY removed.
 
 import sys
 
-from podling.launcher.preloading import preload
+from podling.launcher.forking.preloading import preload
 
 sys.exit(preload("podling.launcher.forking.processes").main(*sys.argv[1:]))

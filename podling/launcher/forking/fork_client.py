@@ -7,10 +7,10 @@ import subprocess
 import sys
 from typing import Any
 
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
 from podling.launcher.forking import process_lock, warm_server
 from podling.launcher.forking.warm_server import Descriptors
-from podling.launcher.layout import Layout
 
 NAME = "forkserver"
 PROTOCOL = 2

@@ -1,7 +1,8 @@
 """The fork server: a process that imported everything once and forks the cluster's processes.
 
-A process forked from it serves within milliseconds and shares its memory. It holds the shared API listener, so that a killed replica costs a new
-connection nothing: the others accept from the same queue. When none is left, clients are refused.
+A process forked from it serves within milliseconds and shares its memory. It holds the shared API
+listener, so that a killed replica costs a new connection nothing: the others accept from the same
+queue. When none is left, clients are refused.
 
 It never starts an event loop, a thread or a gRPC channel, because none of them survives a fork. It
 restarts a process that crashed (`restarts`); one that was killed stays down until a client requests
@@ -41,12 +42,12 @@ from setproctitle import setproctitle
 from podling.aiokit import logs
 from podling.aiokit.clock import Stopwatch, system_stopwatch
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import LAUNCHER, Layout
+from podling.cluster.private_files import try_lock
 from podling.launcher.forking import process_lock, running_code
 from podling.launcher.forking.lent_listeners import ApiListener, LentListeners
 from podling.launcher.forking.restarts import Restarts
-from podling.launcher.layout import LAUNCHER, Layout
-from podling.launcher.private_files import try_lock
 
 log = logging.getLogger(__name__)
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any
 
-from podling.launcher.private_files import write_private
+from podling.cluster.private_files import write_private
 
 AUTHORITIES = "SSL_CERT_FILE"
 """Where OpenSSL looks for the system's certificate authorities."""

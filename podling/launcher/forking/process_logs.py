@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from podling.launcher.layout import Layout
+from podling.cluster.layout import Layout
 
 TAIL_LINES = 15
 TAIL_BYTES = 64 * 1024

@@ -12,25 +12,31 @@ from setproctitle import setproctitle
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
-from podling.launcher import cluster_file, cluster_network, credentials, preloading
-from podling.launcher.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
-from podling.launcher.forking import fork_server, process_lock, running_code, warm_server
+from podling.cluster import cluster_file, cluster_network, credentials
+from podling.cluster.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster.layout import Layout
+from podling.launcher.forking import (
+    fork_server,
+    preloading,
+    process_lock,
+    running_code,
+    warm_server,
+)
 from podling.launcher.forking.fork_server import ForkServer
 from podling.launcher.forking.warm_server import Descriptors
-from podling.launcher.layout import Layout
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
 
 log = logging.getLogger(__name__)
 
-PROGRAMS = "podling.launcher.programs"
+PROGRAMS = "podling.programs"
 COLLECT_AFTER = (50_000, 20, 50)
 """Thresholds of the cyclic collector: our objects seldom form cycles, and its passes are pauses."""
 
 
 class Program(Protocol):
-    """What each module of `podling.launcher.programs` that ends in `_process` has."""
+    """The entry point that each program in `podling.programs` has."""
 
     def run(self, layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
         """Run the process `name` of the cluster to its end; returns the exit code."""
@@ -99,17 +105,17 @@ class Processes:
 
 def _program(cluster: Cluster, name: str) -> str:
     if name.endswith(STORE_SUFFIX):
-        return "store_process"
+        return "store"
     if name.endswith(SHIM_SUFFIX):
-        return "shim_process"
+        return "shim"
     if name == AGENT:
-        return "agent_process"
+        return "machine_agent"
     if name == HOLLOW_NODES:
-        return "hollow_process"
+        return "hollow_nodes"
     if any(replica.name == name for replica in cluster.replicas):
-        return "server_process"
+        return "replica"
     cluster.node(name)
-    return "node_process"
+    return "node"
 
 
 def serve(root: Path, descriptors: Descriptors) -> int:

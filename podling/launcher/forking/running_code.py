@@ -10,8 +10,8 @@ import re
 from dataclasses import dataclass
 
 import podling
+from podling.cluster.layout import Layout
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
 from podling.node.runtime.shim import protocol
 
 RECORD_BYTES = 128

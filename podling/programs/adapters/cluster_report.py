@@ -3,10 +3,10 @@
 import dataclasses
 from collections.abc import Mapping, Sequence
 
-from podling.controlplane.apiserver.cluster_grpc.server import ClusterReport, ReplicaReport
+from podling.cluster.cluster_file import ReplicaEntry
+from podling.controlplane.apiserver.frontends.grpc.server import ClusterReport, ReplicaReport
 from podling.controlplane.replica.status import ReplicaStatus
 from podling.controlplane.store.store import StoreStatus
-from podling.launcher.cluster_file import ReplicaEntry
 
 
 def state(status: StoreStatus) -> Mapping[str, object]:

@@ -2,11 +2,11 @@
 
 import hashlib
 
+from podling.cluster import etcd_urls
+from podling.cluster.layout import ETCD_FILES, Layout
 from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.storage.interface import StorageError
-from podling.launcher.layout import ETCD_FILES, Layout
-from podling.launcher.store import member_urls
 
 OWNER = b"/podling/authority"
 """Holds the SHA-256 of the cluster's certificate authority."""
@@ -16,7 +16,7 @@ class ExternalEtcd(EtcdStorage):
     """A replica with other keys would win leases there, and sign what no other accepts."""
 
     def __init__(self, layout: Layout, urls: str) -> None:
-        addresses = [url.address for url in member_urls.parse("etcd_servers", urls)]
+        addresses = [url.address for url in etcd_urls.parse("etcd_servers", urls)]
         files = (layout.pki / each for each in ETCD_FILES)
         authority, certificate, key = (f.read_bytes() if f.exists() else None for f in files)
         super().__init__(EtcdConfig(addresses, "https:" in urls, authority, certificate, key))

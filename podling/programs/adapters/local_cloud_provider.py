@@ -12,13 +12,13 @@ import signal
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.file_trees import remove_tree
-from podling.launcher import addresses, cluster_file, credentials
-from podling.launcher.cluster_file import Cluster, NodeEntry, shim_of
+from podling.cluster import addresses, cluster_file, credentials
+from podling.cluster.cluster_file import Cluster, NodeEntry, shim_of
+from podling.cluster.layout import LAUNCHER, Layout
+from podling.cluster.private_files import locked
+from podling.cluster.waiting import wait_for
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient
-from podling.launcher.layout import LAUNCHER, Layout
-from podling.launcher.private_files import locked
-from podling.launcher.waiting import wait_for
 from podling.node.kubelet.volumes import node_mounts
 
 STOP_SECONDS = 30.0

@@ -14,6 +14,10 @@ import grpc
 import grpc.aio
 import orjson
 
+from podling.cluster import credentials
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
+from podling.cluster.tls import api_servers
 from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.controlplane.clusterpb.cluster_pb2_grpc import ObjectsStub
 from podling.kube.client.client import Client, ObjectList
@@ -22,10 +26,6 @@ from podling.kube.encoding import watch_frames
 from podling.kube.encoding.watch_frames import WatchEvent
 from podling.kube.kinds import Kind
 from podling.kube.objects.errors import ApiError
-from podling.launcher import credentials
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.layout import Layout
-from podling.launcher.tls import api_servers
 
 STATUS_METADATA = "podling-status-bin"
 """Has the Kubernetes Status of a call that failed (`cluster.proto`)."""

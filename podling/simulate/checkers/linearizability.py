@@ -16,7 +16,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
-from podling.simulate.histories import Operation, Outcome
+from podling.simulate.checkers.histories import Operation, Outcome
 
 ATTEMPT_STATES = 10_000
 """Bound on the work for one attempt at a shorter explanation."""

@@ -37,9 +37,9 @@ from podling.controlplane.store.requests import (
     is_read_only,
     is_serializable,
 )
-from podling.simulate.histories import Operation, Outcome
-from podling.simulate.linearizability import Verdict
-from podling.simulate.store_model import Evaluation, Timeline, comparable
+from podling.simulate.checkers.histories import Operation, Outcome
+from podling.simulate.checkers.linearizability import Verdict
+from podling.simulate.checkers.store_model import Evaluation, Timeline, comparable
 
 _JUDGED = (RangeRequest, PutRequest, DeleteRangeRequest, TxnRequest, LeaseRevokeRequest)
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from random import Random
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.batch import job_tally
 from podling.kube.client.client import Client

@@ -1,6 +1,6 @@
 """The control plane of a simulation: processes with an API server, a scheduler and controllers.
 
-They are wired as `podling.launcher.programs.server_process` wires the real ones.
+They are wired as `podling.programs.replica` wires the real ones.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from random import Random
 from podling.aiokit.clock import WallClock
 from podling.aiokit.components import Component
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider

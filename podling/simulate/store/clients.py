@@ -15,8 +15,8 @@ from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.etcd.caller import Caller
 from podling.controlplane.store.etcd.callers_store import identity_of
 from podling.controlplane.store.store import Store
+from podling.simulate.checkers.histories import Recorder
 from podling.simulate.event_loop import VirtualLoop
-from podling.simulate.histories import Recorder
 from podling.simulate.store.committed_history import CommittedHistory
 from podling.simulate.store.lease_invariants import LeaseInvariants
 from podling.simulate.store.member import Member, SimulatedServer

@@ -10,9 +10,9 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from podling.simulate.checkers.histories import Operation
+from podling.simulate.checkers.revision_order import check_revisions
 from podling.simulate.event_loop import Stuck, VirtualLoop
-from podling.simulate.histories import Operation
-from podling.simulate.revision_order import check_revisions
 from podling.simulate.store.administering import ADMINISTERING
 from podling.simulate.store.faults import FAULTS
 from podling.simulate.store.member import NoBug

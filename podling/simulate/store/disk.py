@@ -21,8 +21,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from podling.controlplane.wal.disk import OnDone
-from podling.simulate.disk_content import Content
-from podling.simulate.network import Delay
+from podling.simulate.store.disk_content import Content
+from podling.simulate.store.network import Delay
 
 _STEPS_IN_A_JOB = (3, 5, 10)
 """A job that is under way when the process dies gets less far than one of these."""

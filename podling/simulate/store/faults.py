@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 
 from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.store import Store
-from podling.simulate.network import Delay, Trouble
+from podling.simulate.store.network import Delay, Trouble
 from podling.simulate.store.world import Target, World
 
 

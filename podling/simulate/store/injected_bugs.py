@@ -17,14 +17,14 @@ from podling.controlplane.store import requests as rq
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.machine.snapshots import Contents
 from podling.controlplane.store.machine.watchers import Watchers
-from podling.simulate.disk import MemoryDisk
-from podling.simulate.network import MemoryNetwork, MemoryTransport
+from podling.simulate.store.disk import MemoryDisk
 from podling.simulate.store.member import (
     NoBug,
     ObservedMachine,
     SimulatedServer,
     SimulatedStore,
 )
+from podling.simulate.store.network import MemoryNetwork, MemoryTransport
 
 
 class _AnswersForPeers(MemoryTransport):

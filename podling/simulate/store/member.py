@@ -18,10 +18,10 @@ from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.controlplane.store.store import Store
 from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.simulate.disk import MemoryDisk, PowerLost
 from podling.simulate.event_loop import VirtualLoop, VirtualTime
-from podling.simulate.network import Delay, MemoryNetwork, MemoryTransport
 from podling.simulate.store.committed_history import CommittedHistory
+from podling.simulate.store.disk import MemoryDisk, PowerLost
+from podling.simulate.store.network import Delay, MemoryNetwork, MemoryTransport
 from podling.simulate.store.raft_invariants import RaftInvariants
 from podling.simulate.store.schedule import Settings
 from podling.simulate.traces import Trace

@@ -28,7 +28,7 @@ from podling.controlplane.replica.transport import (
     SnapshotFile,
     SnapshotRefused,
 )
-from podling.simulate.snapshot_stream import SnapshotStream
+from podling.simulate.store.snapshot_stream import SnapshotStream
 
 Ts = TypeVarTuple("Ts")
 

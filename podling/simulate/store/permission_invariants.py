@@ -10,7 +10,7 @@ from typing import Any, get_args
 
 from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store.errors import PermissionDenied
-from podling.simulate.revision_order import may_be_stale
+from podling.simulate.checkers.revision_order import may_be_stale
 from podling.simulate.store.committed_history import Committed
 from podling.simulate.store.rights import Login, Rights, needs_of
 from podling.simulate.traces import Trace

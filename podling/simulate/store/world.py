@@ -12,12 +12,12 @@ from podling.controlplane.raft.state import Role
 from podling.controlplane.replica.members.membership import Member as Listed
 from podling.controlplane.replica.members.membership import Membership
 from podling.simulate.event_loop import VirtualTime
-from podling.simulate.network import Delay, MemoryNetwork
 from podling.simulate.store.alarm_invariants import AlarmInvariants
 from podling.simulate.store.clients import Clients
 from podling.simulate.store.committed_history import CommittedHistory
 from podling.simulate.store.lease_invariants import LeaseInvariants
 from podling.simulate.store.member import Member, MemberDependencies, NoBug, url_of
+from podling.simulate.store.network import Delay, MemoryNetwork
 from podling.simulate.store.permission_invariants import PermissionInvariants
 from podling.simulate.store.raft_invariants import RaftInvariants
 from podling.simulate.store.rights import Login

@@ -13,15 +13,15 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, MASTERS, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
-from podling.controlplane.apiserver.rest.logs import LogStream, NodeAddress
+from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.objects.meta import Object
 from podling.simulate.memory_storage import MemoryStorage
 

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator
 import pytest
 from msgspec.structs import replace
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, NODES, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, NODES, User
 from podling.kube.objects.meta import Object
 from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import (

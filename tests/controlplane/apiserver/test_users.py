@@ -1,7 +1,7 @@
 from typing import Any
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.users import User
 
 
 def certificate(**subject: str) -> dict[str, Any]:
@@ -9,13 +9,13 @@ def certificate(**subject: str) -> dict[str, Any]:
 
 
 def test_a_certificate_names_the_user_and_the_groups() -> None:
-    found = authn.identify(certificate(commonName="admin", organizationName="system:masters"))
+    found = users.identify(certificate(commonName="admin", organizationName="system:masters"))
     assert found == User("admin", ("system:masters", "system:authenticated"))
 
 
 def test_without_a_name_the_caller_is_anonymous() -> None:
-    assert authn.identify(None) == authn.ANONYMOUS_USER
-    assert authn.identify(certificate(organizationName="system:masters")) == authn.ANONYMOUS_USER
+    assert users.identify(None) == users.ANONYMOUS_USER
+    assert users.identify(certificate(organizationName="system:masters")) == users.ANONYMOUS_USER
 
 
 def test_only_a_member_of_the_nodes_is_a_node() -> None:

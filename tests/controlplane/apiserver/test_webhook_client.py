@@ -3,8 +3,8 @@ from pathlib import Path
 
 import pytest
 
+from podling.cluster.certificates import Subject
 from podling.controlplane.apiserver.webhook_client import WebhookClient, WebhookError
-from podling.launcher.certificates import Subject
 from tests.controlplane.apiserver.custom_resources.webhook import Webhook, running_webhook
 
 REVIEW = {"request": {"uid": "1", "desiredAPIVersion": "e.io/v1", "objects": []}}

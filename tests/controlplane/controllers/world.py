@@ -16,12 +16,12 @@ from prometheus_client import CollectorRegistry
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, MASTERS, User
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
-from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider

@@ -10,7 +10,7 @@ import pytest
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.raft.messages import Message, VoteRequest
 from podling.controlplane.wal.disk import File, OsDisk
-from podling.simulate.network import MemoryNetwork
+from podling.simulate.store.network import MemoryNetwork
 from tests.controlplane.replica.group import Group, memory_group
 from tests.waiting import until
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.raft.messages import AppendRequest, Heartbeat, Message
-from podling.simulate.network import MemoryNetwork
+from podling.simulate.store.network import MemoryNetwork
 from tests.controlplane.replica.group import memory_group
 
 

@@ -19,7 +19,7 @@ from podling.controlplane.wal.data_dir import DataDir
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.segments import Identity
 from podling.controlplane.wal.snapshot_file import SnapshotPart
-from podling.simulate.disk import MemoryDisk, PowerLost
+from podling.simulate.store.disk import MemoryDisk, PowerLost
 
 ME = Identity(0xC1, 0xA)
 PATH = Path("/member")

@@ -1,4 +1,4 @@
-from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.kube import kinds
 from podling.kube.client import discovery
 from podling.kube.client.client import Client

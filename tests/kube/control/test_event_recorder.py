@@ -3,7 +3,7 @@ from functools import partial
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver.users import User
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import BATCH, MAX_WAITING, NORMAL, WARNING, EventRecorder

@@ -6,8 +6,8 @@ import pytest
 from click.testing import CliRunner
 
 from podling.cli.main import main
-from podling.launcher.images import ImageTable
-from podling.launcher.layout import Layout
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import Layout
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher.api_probe import ProbeError, ProbeSession
-from podling.launcher.certificates import Authority, Subject
+from podling.cluster.api_client import ProbeError, ProbeSession
+from podling.cluster.certificates import Authority, Subject
 
 SECONDS = 30.0
 

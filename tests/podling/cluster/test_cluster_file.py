@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher import cluster_file
-from podling.launcher.cluster_file import Cluster, ClusterFileError, NodeEntry, ReplicaEntry
+from podling.cluster import cluster_file
+from podling.cluster.cluster_file import Cluster, ClusterFileError, NodeEntry, ReplicaEntry
 
 CLUSTER = Cluster(
     version=1,

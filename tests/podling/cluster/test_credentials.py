@@ -14,10 +14,10 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.x509.oid import NameOID
 
 from podling.aiokit.clock import system_wall_clock
-from podling.launcher import credentials
-from podling.launcher.certificates import CredentialsError
-from podling.launcher.layout import Layout
-from tests.podling.launcher.test_cluster_file import CLUSTER
+from podling.cluster import credentials
+from podling.cluster.certificates import CredentialsError
+from podling.cluster.layout import Layout
+from tests.podling.cluster.test_cluster_file import CLUSTER
 
 
 @pytest.fixture

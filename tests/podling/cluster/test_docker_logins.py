@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from podling.launcher import docker_logins
+from podling.cluster import docker_logins
 from podling.node.images import references
 from podling.node.images.logins import Credentials
 

@@ -4,20 +4,20 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.store import member_urls
-from podling.launcher.store.member_urls import Url, UrlError
+from podling.cluster import etcd_urls
+from podling.cluster.etcd_urls import Url, UrlError
 
 
 def test_urls_are_parted_by_commas() -> None:
-    assert member_urls.parse("flag", "http://10.0.0.1:2380, https://[::1]:2381/") == (
+    assert etcd_urls.parse("flag", "http://10.0.0.1:2380, https://[::1]:2381/") == (
         Url("http://10.0.0.1:2380", False, "10.0.0.1", 2380),
         Url("https://[::1]:2381", True, "::1", 2381),
     )
-    assert member_urls.parse("flag", "") == ()
+    assert etcd_urls.parse("flag", "") == ()
 
 
 def test_an_address_is_what_sockets_take() -> None:
-    four, six = member_urls.parse("flag", "http://10.0.0.1:1,http://[fe80::1]:2")
+    four, six = etcd_urls.parse("flag", "http://10.0.0.1:1,http://[fe80::1]:2")
     assert (four.address, six.address) == ("10.0.0.1:1", "[fe80::1]:2")
 
 
@@ -26,7 +26,7 @@ def test_an_address_is_what_sockets_take() -> None:
     [("localhost", True), ("127.1.2.3", True), ("[::1]", True), ("0.0.0.0", False), ("a", False)],
 )
 def test_loopback_is_what_only_this_machine_reaches(text: str, is_loopback: bool) -> None:
-    (url,) = member_urls.parse("flag", f"http://{text}:1")
+    (url,) = etcd_urls.parse("flag", f"http://{text}:1")
     assert url.is_loopback is is_loopback
 
 
@@ -47,7 +47,7 @@ def test_loopback_is_what_only_this_machine_reaches(text: str, is_loopback: bool
 )
 def test_what_is_no_url_is_refused_by_flag_and_text(text: str, words: str) -> None:
     with pytest.raises(UrlError, match=words) as refused:
-        member_urls.parse("listen-peer-urls", f"http://10.0.0.9:1,{text}")
+        etcd_urls.parse("listen-peer-urls", f"http://10.0.0.9:1,{text}")
     assert "--listen-peer-urls" in str(refused.value)
     assert repr(text) in str(refused.value)
 
@@ -62,7 +62,7 @@ def test_what_is_no_url_is_refused_by_flag_and_text(text: str, words: str) -> No
     ],
 )
 def test_a_socket_has_a_path(text: str, secure: bool, path: str, address: str) -> None:
-    for parse in (member_urls.parse, member_urls.parse_listen):
+    for parse in (etcd_urls.parse, etcd_urls.parse_listen):
         (url,) = parse("flag", text, sockets=True)
         assert (url.text, url.secure, url.path, url.address) == (text, secure, Path(path), address)
         assert url.is_loopback
@@ -84,18 +84,18 @@ def test_a_socket_has_a_path(text: str, secure: bool, path: str, address: str) -
 )
 def test_what_is_no_path_of_a_socket_is_refused(text: str, words: str) -> None:
     with pytest.raises(UrlError, match=words):
-        member_urls.parse("flag", text, sockets=True)
+        etcd_urls.parse("flag", text, sockets=True)
 
 
 def test_to_listen_takes_an_address() -> None:
-    (url,) = member_urls.parse_listen("flag", "https://localhost:2379")
+    (url,) = etcd_urls.parse_listen("flag", "https://localhost:2379")
     assert (url.text, url.address) == ("https://localhost:2379", "127.0.0.1:2379")
     with pytest.raises(UrlError, match=r"expected an IP address to listen on, not 'example\.org'"):
-        member_urls.parse_listen("flag", "https://example.org:2379")
+        etcd_urls.parse_listen("flag", "https://example.org:2379")
 
 
 def test_a_cluster_is_a_list_of_names_with_urls() -> None:
-    members = member_urls.parse_cluster(
+    members = etcd_urls.parse_cluster(
         "flag", "a=http://10.0.0.1:1,b=http://10.0.0.2:1,a=http://10.0.1.1:1"
     )
     assert {name: [url.text for url in urls] for name, urls in members.items()} == {
@@ -115,4 +115,4 @@ def test_a_cluster_is_a_list_of_names_with_urls() -> None:
 )
 def test_what_is_no_cluster_is_refused(text: str, words: str) -> None:
     with pytest.raises(UrlError, match=words):
-        member_urls.parse_cluster("flag", text)
+        etcd_urls.parse_cluster("flag", text)

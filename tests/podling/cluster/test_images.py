@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.images import ImageError, ImageTable
-from podling.launcher.layout import Layout
+from podling.cluster.images import ImageError, ImageTable
+from podling.cluster.layout import Layout
 from podling.node.images.mapped_images import MappedImage
 
 

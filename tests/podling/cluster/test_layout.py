@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.layout import DirectoryError, Layout
+from podling.cluster.layout import DirectoryError, Layout
 from podling.node.images.image_store import ImageStore
 
 

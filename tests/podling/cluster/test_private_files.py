@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.private_files import locked, write_private
-from podling.launcher.waiting import Deadline, WaitTimeout
+from podling.cluster.private_files import locked, write_private
+from podling.cluster.waiting import Deadline, WaitTimeout
 
 WRITERS = 8
 ROUNDS = 25

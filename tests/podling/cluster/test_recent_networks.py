@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher import addresses
+from podling.cluster import addresses
 
 
 def network_of_a_stopped_cluster() -> str:

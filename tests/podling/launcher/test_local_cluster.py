@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher import addresses
-from podling.launcher.cluster_spec import ClusterSpec
+from podling.cluster import addresses
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import DirectoryError, Layout
+from podling.cluster.private_files import locked
+from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher.forking import fork_client, process_lock
-from podling.launcher.layout import DirectoryError, Layout
 from podling.launcher.local_cluster import LocalCluster
-from podling.launcher.private_files import locked
-from podling.launcher.waiting import Deadline, WaitTimeout
 
 
 @contextmanager

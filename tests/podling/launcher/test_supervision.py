@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from podling.cluster.layout import Layout
 from podling.launcher import supervision
-from podling.launcher.layout import Layout
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="there is no systemd-analyze")

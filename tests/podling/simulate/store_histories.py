@@ -16,8 +16,8 @@ from podling.controlplane.store.requests import (
     RangeRequest,
     TxnRequest,
 )
-from podling.simulate.histories import Operation, Outcome
-from podling.simulate.store_model import Evaluation, Timeline
+from podling.simulate.checkers.histories import Operation, Outcome
+from podling.simulate.checkers.store_model import Evaluation, Timeline
 
 KEYS = (b"a", b"b", b"c")
 EVERYTHING = RangeRequest(b"\0", NO_END)

@@ -2,16 +2,16 @@
 
 from cryptography.x509.oid import NameOID
 
-from podling.controlplane.apiserver.access import (
-    authn,
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.admission.chain import CREATE, DELETE, Admission
+from podling.controlplane.apiserver.admission.listers import Existing
+from podling.controlplane.apiserver.admission.plugins import (
     node_restriction,
     pod_credentials,
     signer_permissions,
 )
-from podling.controlplane.apiserver.access.escalation import EscalationCheck
-from podling.controlplane.apiserver.access_control import AccessControl
-from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
-from podling.controlplane.apiserver.registry.existing import Existing
+from podling.controlplane.apiserver.admission.plugins.escalation import EscalationCheck
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.strategies.certificates.certificate_requests import (
     parse_request,
@@ -37,7 +37,7 @@ class NodeRestriction:
 
     async def mutate(self, admission: Admission) -> None:
         """Refuses; looks at what the node has sent, before other plug-ins add to it."""
-        if authn.NODES in admission.user.groups:
+        if users.NODES in admission.user.groups:
             await self._access.settle(admission.user, lambda: self._check(admission))
 
     async def validate(self, admission: Admission) -> None:

@@ -4,8 +4,8 @@ Source: the Kubernetes document "Admission control in Kubernetes", sections Name
 DefaultTolerationSeconds and PodTopologyLabels.
 """
 
-from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
-from podling.controlplane.apiserver.registry.existing import Existing
+from podling.controlplane.apiserver.admission.chain import CREATE, DELETE, Admission
+from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube.kinds import NAMESPACE, POD
 from podling.kube.objects import errors, meta, pod_resources, resource_lists
 from podling.kube.objects.meta import Object

@@ -6,8 +6,8 @@ RuntimeClass; the plug-ins of these names have the texts.
 
 from typing import Any
 
-from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, UPDATE, Admission
-from podling.controlplane.apiserver.registry.existing import Existing
+from podling.controlplane.apiserver.admission.chain import CREATE, DELETE, UPDATE, Admission
+from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.strategies.core.classes import SYSTEM_PRIORITIES
 from podling.controlplane.apiserver.strategies.validation.rules import same
 from podling.kube.kinds import POD, PRIORITY_CLASS

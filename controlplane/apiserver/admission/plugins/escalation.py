@@ -7,17 +7,18 @@ prevention and bootstrapping" of the Kubernetes document "Using RBAC Authorizati
 
 from collections.abc import Iterable
 
-from podling.controlplane.apiserver.access import authn, authz, policy_rules
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, Authorizer
-from podling.controlplane.apiserver.access.policy_rules import ALL, PolicyRule, quoted
-from podling.controlplane.apiserver.access.rbac import (
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization import authz, policy_rules
+from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer
+from podling.controlplane.apiserver.authorization.policy_rules import ALL, PolicyRule, quoted
+from podling.controlplane.apiserver.authorization.rbac import (
     GROUP,
     RbacIndex,
     RoleNotFound,
     RoleRef,
     aggregate,
 )
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
 
@@ -44,7 +45,7 @@ class EscalationCheck:
 
     def check_role(self, user: User, role: Object, old: Object | None) -> None:
         """Of a Role or ClusterRole."""
-        if authn.MASTERS in user.groups or self._may_escalate(user, role, old):
+        if users.MASTERS in user.groups or self._may_escalate(user, role, old):
             return
         if old is not None and _lets_go_only(role, old):
             return
@@ -59,7 +60,7 @@ class EscalationCheck:
 
     def check_binding(self, user: User, binding: Object, old: Object | None) -> None:
         """Of a RoleBinding or ClusterRoleBinding. Raises errors.NotFound if its role is missing."""
-        if authn.MASTERS in user.groups or (old is not None and _lets_go_only(binding, old)):
+        if users.MASTERS in user.groups or (old is not None and _lets_go_only(binding, old)):
             return
         ref = RoleRef.of(binding)
         if self._may_bind(user, ref, meta.namespace(binding)):

@@ -5,8 +5,8 @@ Source: the page "Limit Ranges" and the admission plug-in LimitRanger, whose tex
 
 from collections.abc import Callable, Iterator
 
-from podling.controlplane.apiserver.registry.admission import CREATE, DELETE, Admission
-from podling.controlplane.apiserver.registry.existing import Existing
+from podling.controlplane.apiserver.admission.chain import CREATE, DELETE, Admission
+from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM, POD
 from podling.kube.objects import errors, meta, pod_resources, resource_lists
 from podling.kube.objects.meta import Object

@@ -13,10 +13,11 @@ from typing import Any, Protocol
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
-from podling.controlplane.apiserver.access import authn, pod_references
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Objects, kind_of
-from podling.controlplane.apiserver.access.node_authorizer import LEASE_NAMESPACE
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization import pod_references
+from podling.controlplane.apiserver.authorization.authz import Objects, kind_of
+from podling.controlplane.apiserver.authorization.node_authorizer import LEASE_NAMESPACE
+from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import MIRROR, Object
@@ -77,7 +78,7 @@ def check(write: Write, objects: Objects) -> None:
     Users who are not nodes may do what they may. Tokens and certificates that a node requests are
     the business of `pod_credentials`.
     """
-    if authn.NODES not in write.user.groups:
+    if users.NODES not in write.user.groups:
         return
     node = write.user.node_name
     if not node:
@@ -280,8 +281,8 @@ def _signing_request(node: str, write: Write, objects: Objects) -> None:
     names = [
         str(name.value) for name in request.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     ]
-    if names != [f"{authn.NODE_PREFIX}{node}"]:
-        raise Refused(f"can only create a node CSR with CN={authn.NODE_PREFIX}{node}")
+    if names != [f"{users.NODE_PREFIX}{node}"]:
+        raise Refused(f"can only create a node CSR with CN={users.NODE_PREFIX}{node}")
 
 
 _RULES: Mapping[str, Callable[[str, Write, Objects], None]] = {

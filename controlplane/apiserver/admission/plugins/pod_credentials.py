@@ -7,9 +7,8 @@ texts as kube-apiserver 1.37 sends them.
 
 from collections.abc import Iterator
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authz import Attributes, Authorizer, Objects
-from podling.controlplane.apiserver.access.node_restriction import (
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.admission.plugins.node_restriction import (
     CREATE,
     Refused,
     Write,
@@ -17,6 +16,7 @@ from podling.controlplane.apiserver.access.node_restriction import (
     forbidden,
     node_of,
 )
+from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer, Objects
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import MIRROR, Object
 
@@ -28,7 +28,7 @@ def check(write: Write, objects: Objects, authorizer: Authorizer) -> None:
     this server's cache behind, so that the node tries again.
     """
     node = write.user.node_name
-    if authn.NODES not in write.user.groups or write.operation != CREATE:
+    if users.NODES not in write.user.groups or write.operation != CREATE:
         return
     try:
         match (write.kind.resource, write.subresource):

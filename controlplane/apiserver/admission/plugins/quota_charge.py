@@ -5,7 +5,7 @@ Source: `CheckRequest` of the admission plug-in ResourceQuota, whose texts these
 
 from collections.abc import Iterable, Sequence
 
-from podling.controlplane.apiserver.registry.admission import Admission
+from podling.controlplane.apiserver.admission.chain import Admission
 from podling.kube.objects import errors, meta, resource_lists
 from podling.kube.objects.meta import Object
 from podling.kube.objects.resource_lists import ResourceList

@@ -8,8 +8,8 @@ import asyncio
 from collections.abc import Iterator
 from random import Random
 
-from podling.controlplane.apiserver.registry.admission import CREATE, Admission
-from podling.controlplane.apiserver.registry.existing import Existing
+from podling.controlplane.apiserver.admission.chain import CREATE, Admission
+from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube.kinds import POD
 from podling.kube.objects import errors, generated_names, meta
 from podling.kube.objects.meta import MIRROR, Object

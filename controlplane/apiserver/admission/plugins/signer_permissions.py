@@ -5,9 +5,9 @@ Requests", and kube-apiserver's plug-ins CertificateApproval, CertificateSigning
 CertificateSubjectRestriction and ClusterTrustBundleAttest.
 """
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, Authorizer
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer
+from podling.controlplane.apiserver.users import User
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
@@ -65,6 +65,6 @@ def _may(user: User, verb: str, signer: str, authorizer: Authorizer) -> bool:
 
 def subject_refusal(signer: str, organizations: list[str]) -> str:
     """No CertificateSigningRequest may make its user a member of `system:masters`."""
-    if signer != CLIENT_SIGNER or authn.MASTERS not in organizations:
+    if signer != CLIENT_SIGNER or users.MASTERS not in organizations:
         return ""
-    return f"use of {CLIENT_SIGNER} signer with {authn.MASTERS} group is not allowed"
+    return f"use of {CLIENT_SIGNER} signer with {users.MASTERS} group is not allowed"

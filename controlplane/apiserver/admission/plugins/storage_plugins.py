@@ -6,8 +6,8 @@ DefaultIngressClass, PersistentVolumeClaimResize and StorageObjectInUseProtectio
 
 from dataclasses import dataclass
 
-from podling.controlplane.apiserver.registry.admission import CREATE, UPDATE, Admission
-from podling.controlplane.apiserver.registry.existing import Existing
+from podling.controlplane.apiserver.admission.chain import CREATE, UPDATE, Admission
+from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube import kinds

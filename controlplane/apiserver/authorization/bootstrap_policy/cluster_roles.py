@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import (
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import (
     CHANGE,
     CORE,
     READ,

@@ -5,7 +5,7 @@ The ClusterRole is called `system:controller:NAME`, and so is its binding.
 
 from collections.abc import Mapping, Sequence
 
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import (
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import (
     CHANGE,
     CORE,
     READ,

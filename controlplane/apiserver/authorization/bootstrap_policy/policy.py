@@ -7,24 +7,24 @@ share one identity: the agent of a node is also its service proxy, and all contr
 
 from collections.abc import Iterable, Iterator
 
-from podling.controlplane.apiserver.access.bootstrap_policy.cluster_roles import (
+from podling.controlplane.apiserver.authorization.bootstrap_policy.cluster_roles import (
     AGGREGATE_TO,
     AGGREGATED,
     CLUSTER_ROLE_BINDINGS,
     CLUSTER_ROLES,
 )
-from podling.controlplane.apiserver.access.bootstrap_policy.controller_roles import (
+from podling.controlplane.apiserver.authorization.bootstrap_policy.controller_roles import (
     CONTROLLER_ROLES,
     PREFIX,
 )
-from podling.controlplane.apiserver.access.bootstrap_policy.namespace_roles import (
+from podling.controlplane.apiserver.authorization.bootstrap_policy.namespace_roles import (
     ROLE_BINDINGS,
     ROLES,
 )
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import CORE, allow
-from podling.controlplane.apiserver.access.policy_rules import PolicyRule
-from podling.controlplane.apiserver.access.rbac import GROUP
-from podling.controlplane.apiserver.access.reconciliation import AUTOUPDATE
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import CORE, allow
+from podling.controlplane.apiserver.authorization.policy_rules import PolicyRule
+from podling.controlplane.apiserver.authorization.rbac import GROUP
+from podling.controlplane.apiserver.authorization.reconciliation import AUTOUPDATE
 from podling.kube.objects import meta
 from podling.kube.objects.cluster_roles import aggregated_rules
 from podling.kube.objects.meta import Object

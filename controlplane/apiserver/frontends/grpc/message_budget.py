@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 import grpc
 import grpc.aio
 
-from podling.controlplane.apiserver.cluster_grpc import status_codes
-from podling.controlplane.apiserver.rest.request_bodies import BodyBudget, BodyShare
+from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.request_bodies import BodyBudget, BodyShare
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 

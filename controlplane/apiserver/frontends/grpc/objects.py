@@ -13,18 +13,19 @@ from cryptography import x509
 from cryptography.x509.oid import NameOID
 
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.access import authn, impersonation
-from podling.controlplane.apiserver.access.authn import User
+from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controlplane.apiserver.cluster_grpc import status_codes
+from podling.controlplane.apiserver.authorization import impersonation
+from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request import routes, warning_headers
 from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.negotiation import JSON, PatchType
 from podling.controlplane.apiserver.request.options import NOT_OLDER_THAN, ListOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import serving
-from podling.controlplane.apiserver.rest.pipe import Pipe
 from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
@@ -239,7 +240,7 @@ def _encode(what: Any, **fields: Any) -> bytes:
 def user_of_peer(context: Any) -> User:
     """Who calls, by the client certificate of the connection."""
     found = context.auth_context().get("x509_pem_cert")
-    return _identify(found[0]) if found else authn.ANONYMOUS_USER
+    return _identify(found[0]) if found else users.ANONYMOUS_USER
 
 
 @lru_cache(maxsize=256)
@@ -250,7 +251,7 @@ def _identify(pem: bytes) -> User:
         for attribute in x509.load_pem_x509_certificate(pem).subject
         if attribute.oid in names
     )
-    return authn.identify({"subject": subject})
+    return users.identify({"subject": subject})
 
 
 def _impersonated(context: Any) -> User | None:

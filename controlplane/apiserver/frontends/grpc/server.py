@@ -11,14 +11,14 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
-from podling.controlplane.apiserver.access.authn import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controlplane.apiserver.cluster_grpc import status_codes
-from podling.controlplane.apiserver.cluster_grpc.health import HealthService
-from podling.controlplane.apiserver.cluster_grpc.message_budget import MessageBudget
-from podling.controlplane.apiserver.cluster_grpc.objects import ObjectsService, user_of_peer
+from podling.controlplane.apiserver.frontends.grpc import status_codes
+from podling.controlplane.apiserver.frontends.grpc.health import HealthService
+from podling.controlplane.apiserver.frontends.grpc.message_budget import MessageBudget
+from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService, user_of_peer
+from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
-from podling.controlplane.apiserver.rest.http_server import TlsFiles
+from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from podling.kube.objects import errors
 

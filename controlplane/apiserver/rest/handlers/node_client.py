@@ -14,8 +14,8 @@ from yarl import URL
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Upgrade
 from podling.aiokit.tls import verifying_context
-from podling.controlplane.apiserver.rest.logs import LogStream, NodeAddress
-from podling.controlplane.apiserver.rest.proxy_targets import Target
+from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
+from podling.controlplane.apiserver.rest.handlers.proxy_targets import Target
 
 CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 30.0

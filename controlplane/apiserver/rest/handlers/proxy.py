@@ -25,10 +25,10 @@ from podling.controlplane.apiserver.request.options import ListOptions
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest import proxy_targets, streams
-from podling.controlplane.apiserver.rest.logs import LogStream
-from podling.controlplane.apiserver.rest.proxied_links import ProxiedLinks
-from podling.controlplane.apiserver.rest.proxy_targets import ProxyName, Target
+from podling.controlplane.apiserver.rest.handlers import proxy_targets, streams
+from podling.controlplane.apiserver.rest.handlers.logs import LogStream
+from podling.controlplane.apiserver.rest.handlers.proxied_links import ProxiedLinks
+from podling.controlplane.apiserver.rest.handlers.proxy_targets import ProxyName, Target
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.kube.kinds import ENDPOINT_SLICE, NODE, POD

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from podling.controlplane.apiserver.request.routes import Route
-from podling.controlplane.apiserver.rest import logs
+from podling.controlplane.apiserver.rest.handlers import logs
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
 

@@ -16,9 +16,9 @@ from podling.controlplane.apiserver.request.options import ListOptions, list_opt
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.measured import NODE_METRICS, POD_METRICS
 from podling.controlplane.apiserver.rest import rendering
-from podling.controlplane.apiserver.rest.logs import NodeLogs, node_address
+from podling.controlplane.apiserver.rest.handlers.logs import NodeLogs, node_address
+from podling.controlplane.apiserver.rest.handlers.own_usage import OwnUsage
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
-from podling.controlplane.apiserver.rest.own_usage import OwnUsage
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists, Page
 from podling.kube.kinds import NODE, POD, Kind

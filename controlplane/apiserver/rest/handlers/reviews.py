@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping
 
-from podling.controlplane.apiserver.access import access_reviews
 from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.authorization import access_reviews
 from podling.controlplane.apiserver.registry.registry import Call
+from podling.controlplane.apiserver.rest.handlers.unstored import Answer
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
-from podling.controlplane.apiserver.rest.unstored import Answer
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import timestamps

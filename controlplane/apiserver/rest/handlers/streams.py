@@ -14,8 +14,8 @@ from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.request.routes import is_true
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest import logs
-from podling.controlplane.apiserver.rest.logs import NodeStreams
+from podling.controlplane.apiserver.rest.handlers import logs
+from podling.controlplane.apiserver.rest.handlers.logs import NodeStreams
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.controlplane.apiserver.storage import encoded
 from podling.kube.kinds import POD

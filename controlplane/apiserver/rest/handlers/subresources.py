@@ -19,13 +19,13 @@ from podling.controlplane.apiserver.request.options import WriteOptions, delete_
 from podling.controlplane.apiserver.request.structure import accept
 from podling.controlplane.apiserver.resources.record import Resource, Subresource
 from podling.controlplane.apiserver.rest import rendering
-from podling.controlplane.apiserver.rest.evictions import Evictions
-from podling.controlplane.apiserver.rest.logs import RestLogs
+from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
+from podling.controlplane.apiserver.rest.handlers.logs import RestLogs
+from podling.controlplane.apiserver.rest.handlers.proxy import RestProxy
+from podling.controlplane.apiserver.rest.handlers.streams import SUBRESOURCES as CONNECTED
+from podling.controlplane.apiserver.rest.handlers.streams import RestStreams
+from podling.controlplane.apiserver.rest.handlers.token_requests import TokenRequests
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
-from podling.controlplane.apiserver.rest.proxy import RestProxy
-from podling.controlplane.apiserver.rest.streams import SUBRESOURCES as CONNECTED
-from podling.controlplane.apiserver.rest.streams import RestStreams
-from podling.controlplane.apiserver.rest.token_requests import TokenRequests
 from podling.controlplane.apiserver.strategies.autoscaling import scale
 from podling.controlplane.apiserver.strategies.base import restore
 from podling.controlplane.apiserver.strategies.certificates import certificate_requests

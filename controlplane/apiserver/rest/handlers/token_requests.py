@@ -1,15 +1,15 @@
 """TokenRequests (`serviceaccounts/NAME/token`) and TokenReviews: tokens given out and looked at."""
 
-from podling.controlplane.apiserver.access.authn import InvalidToken
-from podling.controlplane.apiserver.access.authz import Objects
-from podling.controlplane.apiserver.access.service_account_claims import BOUND_KINDS
+from podling.controlplane.apiserver.admission.chain import CREATE, Admission
 from podling.controlplane.apiserver.authentication.authenticators import Authenticators
+from podling.controlplane.apiserver.authentication.service_account_claims import BOUND_KINDS
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountTokens
-from podling.controlplane.apiserver.registry.admission import CREATE, Admission
+from podling.controlplane.apiserver.authorization.authz import Objects
 from podling.controlplane.apiserver.registry.registry import Call, Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.controlplane.apiserver.storage import encoded
+from podling.controlplane.apiserver.users import InvalidToken
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps

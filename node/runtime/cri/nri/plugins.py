@@ -20,11 +20,11 @@ import podling
 from podling.aiokit.tasks import TaskSet
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
+from podling.node.runtime.cri.nri import messages, ttrpc
+from podling.node.runtime.cri.nri.ttrpc import CallError, Connection
 from podling.node.runtime.cri.pod_cgroups import PodCgroups
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
-from podling.node.runtime.nri import messages, ttrpc
-from podling.node.runtime.nri.ttrpc import CallError, Connection
 from podling.node.runtime.nripb import nri_pb2 as nri
 
 log = logging.getLogger(__name__)

@@ -6,8 +6,8 @@ round of Raft and one fsync.
 
 import asyncio
 
-from podling.launcher.storage_socket import messages
-from podling.launcher.storage_socket.messages import Kind
+from podling.programs.adapters.storage_socket import messages
+from podling.programs.adapters.storage_socket.messages import Kind
 
 
 class FrameWriter:

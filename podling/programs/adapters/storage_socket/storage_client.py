@@ -20,9 +20,9 @@ from podling.controlplane.apiserver.storage.interface import (
     WriteResult,
 )
 from podling.controlplane.store.store import StoreStatus
-from podling.launcher.storage_socket import messages
-from podling.launcher.storage_socket.frame_writer import FrameWriter
-from podling.launcher.storage_socket.messages import HEADER, Kind
+from podling.programs.adapters.storage_socket import messages
+from podling.programs.adapters.storage_socket.frame_writer import FrameWriter
+from podling.programs.adapters.storage_socket.messages import HEADER, Kind
 
 TIMEOUT = 10.0
 """Seconds after which a call has failed; the store gives up before that, and says why."""

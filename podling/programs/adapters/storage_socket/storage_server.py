@@ -18,9 +18,9 @@ from podling.controlplane.apiserver.storage.interface import (
     Watch,
 )
 from podling.controlplane.store.store import StoreStatus
-from podling.launcher.storage_socket import messages
-from podling.launcher.storage_socket.frame_writer import FrameWriter
-from podling.launcher.storage_socket.messages import PART_BYTES, Kind, WatchPart
+from podling.programs.adapters.storage_socket import messages
+from podling.programs.adapters.storage_socket.frame_writer import FrameWriter
+from podling.programs.adapters.storage_socket.messages import PART_BYTES, Kind, WatchPart
 
 log = logging.getLogger(__name__)
 

@@ -14,12 +14,12 @@ import ssl
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.apiserver.rest.http_server import TlsFiles, server_context
-from podling.launcher import credentials, kubeconfigs
-from podling.launcher.apiserver.apiserver_settings import ApiServerSettings, Files
-from podling.launcher.certificates import Authority, CredentialsError, Subject
-from podling.launcher.layout import ADMIN
-from podling.launcher.private_files import locked
+from podling.cluster import credentials, kubeconfigs
+from podling.cluster.certificates import Authority, CredentialsError, Subject
+from podling.cluster.layout import ADMIN
+from podling.cluster.private_files import locked
+from podling.controlplane.apiserver.frontends.http_server import TlsFiles, server_context
+from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSettings, Files
 
 log = logging.getLogger(__name__)
 

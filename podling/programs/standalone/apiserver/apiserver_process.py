@@ -11,6 +11,9 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
+from podling.cluster.certificates import CredentialsError
+from podling.cluster.flag_values import SettingsError
+from podling.controlplane.apiserver.admission.plugins.admission_plugins import PLUGINS
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
@@ -18,16 +21,13 @@ from podling.controlplane.apiserver.api_server import (
     ApiServerDependencies,
 )
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
-from podling.controlplane.apiserver.registry.admission_plugins import PLUGINS
-from podling.controlplane.apiserver.rest.http_server import HttpServerConfig, TlsFiles
-from podling.controlplane.apiserver.rest.kubelet_logs import KubeletClientFiles
+from podling.controlplane.apiserver.frontends.http_server import HttpServerConfig, TlsFiles
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClientFiles
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
-from podling.launcher.apiserver import apiserver_certificates, authentication_files
-from podling.launcher.apiserver.apiserver_settings import ApiServerSettings
-from podling.launcher.certificates import CredentialsError
-from podling.launcher.flag_values import SettingsError
+from podling.programs.standalone.apiserver import apiserver_certificates, authentication_files
+from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSettings
 
 NAME = "apiserver"
 

@@ -7,11 +7,10 @@ import ipaddress
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.launcher import flag_values
-from podling.launcher.apiserver.authentication_flags import AuthenticationFlags
-from podling.launcher.flag_values import SettingsError
-from podling.launcher.store import member_urls
-from podling.launcher.store.member_urls import Url
+from podling.cluster import etcd_urls, flag_values
+from podling.cluster.etcd_urls import Url
+from podling.cluster.flag_values import SettingsError
+from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 
 PORT_MAX = 0xFFFF
 SERVICES_MIN = 8
@@ -80,7 +79,7 @@ class ApiServerSettings:
 
 def settings(flags: ApiServerFlags) -> ApiServerSettings:
     """Raises SettingsError and UrlError."""
-    etcd = member_urls.parse("etcd-servers", flags.etcd_servers, sockets=True)
+    etcd = etcd_urls.parse("etcd-servers", flags.etcd_servers, sockets=True)
     if not etcd:
         raise SettingsError("--etcd-servers: there must be at least one URL")
     if len({url.secure for url in etcd}) > 1:

@@ -5,15 +5,15 @@ CERT-DIR/sa.key     signs the tokens of service accounts; all servers of a clust
 
 from pathlib import Path
 
+from podling.cluster.certificates import CredentialsError, ensure_token_key
+from podling.cluster.private_files import locked
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
-from podling.launcher.apiserver.apiserver_certificates import LOCK
-from podling.launcher.apiserver.authentication_flags import AuthenticationFlags
-from podling.launcher.apiserver.user_flags import read_token_file
-from podling.launcher.certificates import CredentialsError, ensure_token_key
-from podling.launcher.private_files import locked
+from podling.programs.standalone.apiserver.apiserver_certificates import LOCK
+from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
+from podling.programs.standalone.apiserver.user_flags import read_token_file
 
 
 def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:

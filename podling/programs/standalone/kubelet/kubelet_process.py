@@ -8,19 +8,19 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
+from podling.cluster.flag_values import SettingsError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import try_lock
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.control.informer import InformerFactory
-from podling.launcher.flag_values import SettingsError
-from podling.launcher.kubelet.kubelet_settings import Flags, settings
-from podling.launcher.kubelet.logind import ShutdownInhibitor
-from podling.launcher.kubelet.power_signal import PowerSignal
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import try_lock
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.kubelet import Kubelet
+from podling.node.kubelet.shutdown.logind import ShutdownInhibitor
+from podling.node.kubelet.shutdown.power_signal import PowerSignal
+from podling.programs.standalone.kubelet.kubelet_settings import Flags, settings
 
 
 def run(layout: Layout, flags: Flags) -> int:

@@ -16,20 +16,20 @@ from urllib.parse import urlsplit
 
 from podling.aiokit import durations
 from podling.aiokit.clock import WallClock
+from podling.cluster import cluster_file, flag_values
+from podling.cluster.certificates import Authority, Subject
+from podling.cluster.flag_values import SettingsError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
+from podling.cluster.timings import PROFILES
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig, KubeconfigError
 from podling.kube.objects import names
-from podling.launcher import cluster_file, flag_values
-from podling.launcher.certificates import Authority, Subject
-from podling.launcher.flag_values import SettingsError
-from podling.launcher.layout import Layout
-from podling.launcher.private_files import write_private
-from podling.launcher.timings import PROFILES
 from podling.node.kubelet.config import KubeletConfig
-from podling.node.kubelet.eviction.thresholds import EvictionPolicy
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
-from podling.node.kubelet.pods.node_shutdown import ShutdownPolicy
+from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
+from podling.node.kubelet.shutdown.node_shutdown import ShutdownPolicy
 
 log = logging.getLogger(__name__)
 

@@ -7,14 +7,14 @@ import os
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Shutdown
-from podling.launcher.images import ImageTable
-from podling.launcher.runtime.runtime_process import SHIM_SOCKET, RuntimeOptions
+from podling.cluster.images import ImageTable
 from podling.node.network.address_pool import NetworkError
 from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
 from podling.node.network.router import Router
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.node.runtime.cri.shim_client import ShimGone
 from podling.node.runtime.shim.process_files import StateError
+from podling.programs.standalone.runtime.runtime_process import SHIM_SOCKET, RuntimeOptions
 
 log = logging.getLogger(__name__)
 

@@ -15,15 +15,15 @@ from pathlib import Path
 
 from podling.aiokit import logs
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
-from podling.launcher.layout import Layout
-from podling.launcher.programs.shim_process import node_files
+from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network import shared_router
 from podling.node.network.router import Router
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.main import ShimConfig, run_shim
+from podling.programs.shim import node_files
 
-SERVER = "podling.launcher.runtime.cri_server"
+SERVER = "podling.programs.standalone.runtime.cri_server"
 """Imported after the fork: the shim must stay without gRPC."""
 SHIM_SOCKET = Path("shim.sock")
 """Relative to the state directory, whose path may be too long for a socket."""

@@ -11,12 +11,12 @@ import ipaddress
 from collections.abc import Iterable
 
 from podling.aiokit.clock import WallClock
+from podling.cluster.certificates import Authority, Subject
+from podling.cluster.etcd_urls import Url
+from podling.cluster.private_files import locked, write_private
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
-from podling.launcher.certificates import Authority, Subject
-from podling.launcher.private_files import locked, write_private
-from podling.launcher.store.member_urls import Url
-from podling.launcher.store.store_settings import StoreSettings
+from podling.programs.standalone.store.store_settings import StoreSettings
 
 FOLDER = "tls"
 LOCK = ".busy"

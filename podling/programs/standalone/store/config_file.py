@@ -18,10 +18,10 @@ from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any
 
+from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_files
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.store_flags import CLIENT_SECURITY, PEER_SECURITY, StoreFlags
-from podling.launcher.store.store_settings import StoreSettings, settings
+from podling.programs.standalone.store.store_flags import CLIENT_SECURITY, PEER_SECURITY, StoreFlags
+from podling.programs.standalone.store.store_settings import StoreSettings, settings
 
 SECTIONS = {
     CLIENT_SECURITY: "client-transport-security",

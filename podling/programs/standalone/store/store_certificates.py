@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
+from podling.cluster.errors import LauncherError
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.store_settings import StoreSettings, TlsSettings
+from podling.programs.standalone.store.store_settings import StoreSettings, TlsSettings
 
-MAKING = "podling.launcher.made_certificates"
+MAKING = "podling.programs.standalone.store.auto_tls"
 """Imported when something is to be made; it takes its time."""
 
 

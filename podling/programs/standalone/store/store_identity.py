@@ -11,6 +11,7 @@ import stat
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
+from podling.cluster.errors import LauncherError
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import CannotJoin
 from podling.controlplane.replica.members import bootstrap
@@ -21,8 +22,7 @@ from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.wal import data_dir, segments
 from podling.controlplane.wal.disk import Disk
 from podling.controlplane.wal.segments import Identity
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.store_settings import StoreSettings
+from podling.programs.standalone.store.store_settings import StoreSettings
 
 log = logging.getLogger(__name__)
 

@@ -14,6 +14,7 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
+from podling.cluster.errors import LauncherError
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import NoLeader, ReplicaError, ReplicaStopped
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig
@@ -30,15 +31,14 @@ from podling.controlplane.store.store_server import StoreServer, StoreServerConf
 from podling.controlplane.store.token_providers import Signer
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.launcher.errors import LauncherError
-from podling.launcher.store import store_certificates, store_identity
-from podling.launcher.store.store_settings import StoreSettings
+from podling.programs.standalone.store import store_certificates, store_identity
+from podling.programs.standalone.store.store_settings import StoreSettings
 
 log = logging.getLogger(__name__)
 
 HTTP = "podling.controlplane.store.etcd.http_endpoints"
 """Imported where it is wanted; it takes as long as all the rest."""
-TOKEN_KEYS = "podling.launcher.store.token_keys"
+TOKEN_KEYS = "podling.programs.standalone.store.token_keys"
 """The same."""
 REQUEST_SECONDS = 5.0
 """How long a request may take when the leader does not change; two elections more as it does."""

@@ -8,13 +8,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 
+from podling.cluster import etcd_urls, flag_values
+from podling.cluster.etcd_urls import Url
+from podling.cluster.flag_values import SettingsError
 from podling.controlplane.store import compaction_policy
-from podling.launcher import flag_values
-from podling.launcher.flag_values import SettingsError
-from podling.launcher.store import member_urls, token_options
-from podling.launcher.store.member_urls import Url
-from podling.launcher.store.store_flags import WITHOUT_EFFECT, StoreFlags
-from podling.launcher.store.token_options import JwtOptions
+from podling.programs.standalone.store import token_options
+from podling.programs.standalone.store.store_flags import WITHOUT_EFFECT, StoreFlags
+from podling.programs.standalone.store.token_options import JwtOptions
 
 ELECTION_TIMEOUT_MAX = 50_000
 """Milliseconds; etcd refuses more."""
@@ -111,12 +111,10 @@ def settings(flags: StoreFlags, given: Collection[str]) -> StoreSettings:
     name = flags.name.strip()
     if not name or "=" in name or "," in name:
         raise SettingsError(f"--name: {flags.name!r} cannot be the name of a member")
-    clients = member_urls.parse_listen("listen-client-urls", flags.listen_client_urls, sockets=True)
-    peers = member_urls.parse_listen("listen-peer-urls", flags.listen_peer_urls)
-    metrics = member_urls.parse_listen("listen-metrics-urls", flags.listen_metrics_urls)
-    advertised = member_urls.parse(
-        "advertise-client-urls", flags.advertise_client_urls, sockets=True
-    )
+    clients = etcd_urls.parse_listen("listen-client-urls", flags.listen_client_urls, sockets=True)
+    peers = etcd_urls.parse_listen("listen-peer-urls", flags.listen_peer_urls)
+    metrics = etcd_urls.parse_listen("listen-metrics-urls", flags.listen_metrics_urls)
+    advertised = etcd_urls.parse("advertise-client-urls", flags.advertise_client_urls, sockets=True)
     _check_urls(flags, given, clients, peers)
     own, members = _members(flags, given, name)
     client_tls = _client_tls(flags, clients + metrics)
@@ -212,12 +210,12 @@ def _members(
     flags: StoreFlags, given: Collection[str], name: str
 ) -> tuple[tuple[Url, ...], Mapping[str, tuple[Url, ...]]]:
     """This member's own peer URLs, and those of all members."""
-    own = member_urls.parse("initial-advertise-peer-urls", flags.initial_advertise_peer_urls)
+    own = etcd_urls.parse("initial-advertise-peer-urls", flags.initial_advertise_peer_urls)
     if not own:
         raise SettingsError("--initial-advertise-peer-urls: there must be at least one")
     if not flags.initial_cluster:
         return own, {name: own}
-    members = member_urls.parse_cluster("initial-cluster", flags.initial_cluster)
+    members = etcd_urls.parse_cluster("initial-cluster", flags.initial_cluster)
     if name not in members:
         raise SettingsError(
             f"couldn't find local name {name!r} in the initial cluster configuration; "

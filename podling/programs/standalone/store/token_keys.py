@@ -11,9 +11,9 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
 from podling.aiokit.clock import WallClock
+from podling.cluster.errors import LauncherError
 from podling.controlplane.store.jwt_signer import JwtSigner, UnfitKey
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.token_options import FLAG, SECRET_METHODS, JwtOptions
+from podling.programs.standalone.store.token_options import FLAG, SECRET_METHODS, JwtOptions
 
 CERTIFICATE = b"-----BEGIN CERTIFICATE-----"
 

@@ -11,8 +11,8 @@ Pure: `token_keys` reads the files. Stricter than etcd, which lets an unknown op
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.launcher import flag_values
-from podling.launcher.flag_values import SettingsError
+from podling.cluster import flag_values
+from podling.cluster.flag_values import SettingsError
 
 FLAG = "auth-token"
 SIMPLE = "simple"

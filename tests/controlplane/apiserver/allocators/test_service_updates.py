@@ -4,10 +4,10 @@ import random
 
 import pytest
 
-from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
+from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.kube.objects.meta import Object
+from tests.controlplane.apiserver.allocators.test_services import SERVICES, claimed, service
 from tests.controlplane.apiserver.api import Api
-from tests.controlplane.apiserver.service_claims.test_services import SERVICES, claimed, service
 
 PATH = f"{SERVICES}/s"
 TYPES: dict[str, Object] = {

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from podling.controlplane.apiserver.service_claims.claim_repair import ClaimRepair
-from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
-from podling.controlplane.apiserver.service_claims.service_addresses import (
+from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
+from podling.controlplane.apiserver.allocators.node_ports import NodePorts
+from podling.controlplane.apiserver.allocators.service_addresses import (
     CLAIMS,
     AddressClaims,
     ServiceRange,

@@ -2,14 +2,14 @@ from collections.abc import Sequence
 
 import pytest
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import InvalidToken, User
+from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.authentication.authenticators import (
     Authenticated,
     Authenticators,
 )
+from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects import errors
-from tests.controlplane.apiserver.access.test_authn import certificate
+from tests.controlplane.apiserver.test_users import certificate
 
 
 class Known:
@@ -31,7 +31,7 @@ ALL = Authenticators([Known("ab"), Known("ac"), Known("b")], ["api"])
 
 @pytest.mark.parametrize("header", ["", "Basic YTpi", "Bearer", "Bearer  "])
 async def test_without_a_token_the_caller_is_anonymous(header: str) -> None:
-    assert await ALL.request(None, header) == authn.ANONYMOUS_USER
+    assert await ALL.request(None, header) == users.ANONYMOUS_USER
 
 
 async def test_a_certificate_counts_before_a_token() -> None:

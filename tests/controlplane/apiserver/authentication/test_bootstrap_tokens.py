@@ -1,6 +1,6 @@
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, InvalidToken, User
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import Api
 

@@ -11,12 +11,12 @@ import pytest
 from aiohttp import web
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, InvalidToken, User
 from podling.controlplane.apiserver.authentication import oidc_claims
 from podling.controlplane.apiserver.authentication.oidc import OidcTokens
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 from podling.controlplane.apiserver.authentication.oidc_provider import ProviderKeys
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
+from podling.controlplane.apiserver.users import AUTHENTICATED, InvalidToken, User
 from tests.controlplane.apiserver.api import NOW, TOKEN_KEY
 from tests.controlplane.apiserver.server import HOST, Certificates
 

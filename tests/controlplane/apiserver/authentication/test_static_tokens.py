@@ -1,8 +1,8 @@
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.static_tokens import StaticTokens
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 
 FILE = """\
 secret,jane,42,"admins, people"

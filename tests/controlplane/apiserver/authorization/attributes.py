@@ -1,13 +1,13 @@
 """Attributes in the form tables read best: `get pods/log web/a`, `list deployments.apps`."""
 
-from podling.controlplane.apiserver.access import authn
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes
+from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.authorization.authz import Attributes
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import field_selectors
 
 
 def user(name: str, *groups: str, **more: str) -> User:
-    return User(name, (*groups, authn.AUTHENTICATED), **more)
+    return User(name, (*groups, users.AUTHENTICATED), **more)
 
 
 def attributes_of(who: User | str, text: str, fields: str = "") -> Attributes:

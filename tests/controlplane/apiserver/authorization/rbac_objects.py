@@ -1,7 +1,7 @@
 """Roles and bindings for tests, in one line each."""
 
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow
-from podling.controlplane.apiserver.access.rbac import GROUP
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
+from podling.controlplane.apiserver.authorization.rbac import GROUP
 from podling.kube.objects.meta import Object
 
 

@@ -2,15 +2,15 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.apiserver.access import access_reviews
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import Attributes, Decision
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
-from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.authorization import access_reviews
+from podling.controlplane.apiserver.authorization.authz import Attributes, Decision
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow, allow_paths
+from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import user
-from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
+from tests.controlplane.apiserver.authorization.attributes import user
+from tests.controlplane.apiserver.authorization.rbac_objects import READ_PODS, binding, role
 
 INDEX = RbacIndex()
 INDEX.load(

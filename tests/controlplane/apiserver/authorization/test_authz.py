@@ -1,6 +1,6 @@
-from podling.controlplane.apiserver.access import authz
-from podling.controlplane.apiserver.access.authz import Attributes, AuthorizerChain, Decision
-from tests.controlplane.apiserver.access.attributes import attributes_of, user
+from podling.controlplane.apiserver.authorization import authz
+from podling.controlplane.apiserver.authorization.authz import Attributes, AuthorizerChain, Decision
+from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
 
 
 class Says:

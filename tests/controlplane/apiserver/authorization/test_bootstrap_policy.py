@@ -1,14 +1,14 @@
 import pytest
 
-from podling.controlplane.apiserver.access import reconciliation
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.bootstrap_policy import policy
-from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex, RoleRef
+from podling.controlplane.apiserver.authorization import reconciliation
+from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
+from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex, RoleRef
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import meta
 from podling.kube.objects.cluster_roles import aggregated_rules
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import attributes_of, user
-from tests.controlplane.apiserver.access.rbac_objects import binding
+from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
+from tests.controlplane.apiserver.authorization.rbac_objects import binding
 
 
 def aggregated(objects: list[Object]) -> list[Object]:

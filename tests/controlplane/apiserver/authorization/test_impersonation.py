@@ -1,13 +1,13 @@
 import pytest
 
-from podling.controlplane.apiserver.access import impersonation
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow
-from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.authorization import impersonation
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
+from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import attributes_of, user
-from tests.controlplane.apiserver.access.rbac_objects import binding, role
+from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
+from tests.controlplane.apiserver.authorization.rbac_objects import binding, role
 
 AUTHN = "authentication.k8s.io"
 KNOWN, UNKNOWN = "system:authenticated", "system:unauthenticated"

@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.controlplane.apiserver.access.node_authorizer import NodeAuthorizer
-from podling.controlplane.apiserver.access.node_graph import NodeGraph
-from podling.controlplane.apiserver.access.pod_references import Reference
+from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
+from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
+from podling.controlplane.apiserver.authorization.pod_references import Reference
 from podling.kube.objects.meta import MIRROR, Object
-from tests.controlplane.apiserver.access.attributes import attributes_of, user
+from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
 
 NODE = user("system:node:n1", "system:nodes")
 

@@ -4,12 +4,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.controlplane.apiserver.access import policy_rules
-from podling.controlplane.apiserver.access.authz import Attributes
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
-from podling.controlplane.apiserver.access.policy_rules import PolicyRule, RuleSet
+from podling.controlplane.apiserver.authorization import policy_rules
+from podling.controlplane.apiserver.authorization.authz import Attributes
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow, allow_paths
+from podling.controlplane.apiserver.authorization.policy_rules import PolicyRule, RuleSet
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import attributes_of, user
+from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
 
 
 def rules(*objects: Object) -> list[PolicyRule]:

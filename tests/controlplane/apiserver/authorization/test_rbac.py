@@ -2,11 +2,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
-from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow, allow_paths
+from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import attributes_of, user
-from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
+from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
+from tests.controlplane.apiserver.authorization.rbac_objects import READ_PODS, binding, role
 
 
 def index(*objects: Object) -> RbacIndex:

@@ -2,11 +2,11 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.apiserver.access import reconciliation
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow
-from podling.controlplane.apiserver.access.reconciliation import Change
+from podling.controlplane.apiserver.authorization import reconciliation
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
+from podling.controlplane.apiserver.authorization.reconciliation import Change
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
+from tests.controlplane.apiserver.authorization.rbac_objects import READ_PODS, binding, role
 
 PODS, SECRETS = allow("get", "core", "pods"), allow("get", "core", "secrets")
 

@@ -3,7 +3,7 @@ from typing import Any
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.documents.discovery import Discovery
+from podling.controlplane.apiserver.discovery.discovery import Discovery
 from podling.kube.objects import errors
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 

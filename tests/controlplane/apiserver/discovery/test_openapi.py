@@ -4,7 +4,7 @@ from typing import Any
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.documents.openapi import V2_PROTOBUF, OpenApi
+from podling.controlplane.apiserver.discovery.openapi import V2_PROTOBUF, OpenApi
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.kube import kinds, schema_descriptions
 from tests.controlplane.apiserver.catalogue import CATALOGUE

@@ -14,7 +14,7 @@ import pytest
 
 from podling.aiokit import anonymous_peers
 from podling.aiokit.acceptor import PeerTimeouts
-from podling.controlplane.apiserver.rest.request_bodies import UNCOUNTED
+from podling.controlplane.apiserver.frontends.request_bodies import UNCOUNTED
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE
 from tests.controlplane.apiserver.server import HOST, Certificates, Server, running_server
 from tests.waiting import until

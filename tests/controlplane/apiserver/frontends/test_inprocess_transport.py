@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, TransportError

@@ -3,8 +3,8 @@ import asyncio
 import pytest
 
 from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.frontends.pipe import HIGH_WATER, Pipe
 from podling.controlplane.apiserver.request.messages import Sink
-from podling.controlplane.apiserver.rest.pipe import HIGH_WATER, Pipe
 
 
 async def test_pieces_come_as_they_were_written_and_then_an_end() -> None:

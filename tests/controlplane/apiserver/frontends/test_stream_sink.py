@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from podling.controlplane.apiserver.rest.stream_sink import StreamSink, WriteCoalescer
+from podling.controlplane.apiserver.frontends.stream_sink import StreamSink, WriteCoalescer
 from tests.waiting import until
 
 

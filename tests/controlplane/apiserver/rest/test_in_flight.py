@@ -4,8 +4,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import MASTERS, NODES, User
 from podling.controlplane.apiserver.rest.in_flight import InFlight, InFlightConfig
+from podling.controlplane.apiserver.users import MASTERS, NODES, User
 from podling.kube.objects.errors import TooManyRequests
 
 COMPONENTS = [

@@ -2,8 +2,8 @@
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
 from podling.controlplane.apiserver.storage.interface import Unavailable
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, config_map, running_api
 from tests.waiting import until

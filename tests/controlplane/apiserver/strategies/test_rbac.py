@@ -3,7 +3,7 @@
 from podling.controlplane.apiserver.strategies import STRATEGIES
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.rbac_objects import binding, role
+from tests.controlplane.apiserver.authorization.rbac_objects import binding, role
 
 
 def test_names_may_have_colons() -> None:

@@ -2,11 +2,11 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.apiserver.access import rbac_validation
-from podling.controlplane.apiserver.access.bootstrap_policy import policy
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
+from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow, allow_paths
+from podling.controlplane.apiserver.strategies import rbac_validation
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.rbac_objects import binding, role
+from tests.controlplane.apiserver.authorization.rbac_objects import binding, role
 
 RBAC = "rbac.authorization.k8s.io"
 

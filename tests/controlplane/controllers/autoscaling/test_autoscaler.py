@@ -8,7 +8,7 @@ from typing import Any
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.rest.logs import LogStream, NodeAddress
+from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
 from podling.controlplane.controllers.autoscaling.autoscaler_limits import History, limit
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     AutoscalerConfig,

@@ -12,12 +12,12 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority
 from podling.controlplane.controllers.identity import certificate_rules as rules
 from podling.controlplane.controllers.identity.certificate_authority import CertificateAuthority
 from podling.kube import kinds
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
-from podling.launcher.certificates import Authority
 from tests.controlplane.controllers.world import CONFIG, running
 
 KEY = ec.generate_private_key(ec.SECP256R1())

@@ -8,12 +8,12 @@ import grpc.aio
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.etcdpb import auth_pb2, auth_pb2_grpc, rpc_pb2
 from podling.controlplane.store import auth_requests
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.store import Store
-from podling.launcher.certificates import Authority, Subject
 from tests.controlplane.store.etcd.clients import Client, refusal
 from tests.controlplane.store.members import Members
 

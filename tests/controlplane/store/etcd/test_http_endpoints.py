@@ -10,13 +10,13 @@ import pytest
 from prometheus_client import CollectorRegistry, Gauge
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.store import auth_requests
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.etcd.http_endpoints import HttpConfig, HttpEndpoints
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.store import Store
-from podling.launcher.certificates import Authority, Subject
 from tests.controlplane.store.members import QUICK, Members
 from tests.waiting import until
 

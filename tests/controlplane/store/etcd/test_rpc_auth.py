@@ -9,13 +9,13 @@ import grpc.aio
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.etcdpb import auth_pb2, lock_pb2, rpc_pb2
 from podling.controlplane.store import errors
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.store import Store
-from podling.launcher.certificates import Authority, Subject
 from tests.controlplane.store.etcd.clients import Client
 from tests.controlplane.store.etcd.direct import DirectClient, messages, watch
 from tests.controlplane.store.members import PATIENCE, Members

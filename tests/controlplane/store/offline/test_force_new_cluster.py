@@ -13,7 +13,7 @@ from podling.controlplane.store.offline import force_new_cluster
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
-from podling.simulate.disk import MemoryDisk, PowerLost
+from podling.simulate.store.disk import MemoryDisk, PowerLost
 from tests.controlplane.store.offline.directories import (
     ME,
     MEMBERS,

@@ -1,8 +1,8 @@
 """The order of evictions."""
 
 from podling.node.kubelet.eviction import victims
-from podling.node.kubelet.eviction.thresholds import Shortage
 from podling.node.kubelet.eviction.victims import MIB
+from podling.node.kubelet.planning.eviction_thresholds import Shortage
 from tests.node.kubelet.builders import container_spec, pod
 
 PODS = {  # Priority, and MiB requested and used.

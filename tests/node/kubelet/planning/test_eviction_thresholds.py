@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from podling.node.kubelet.eviction.thresholds import EvictionPolicy, Observation, Pressure
+from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy, Observation, Pressure
 
 DISK = "nodefs.available"
 GIB = 1024**3

@@ -15,8 +15,8 @@ from jeepney import HeaderFields, message_bus, new_method_return, new_signal
 from jeepney.io.blocking import open_dbus_connection
 
 from podling.kube import kinds
-from podling.launcher.kubelet.logind import LOGIND, ShutdownInhibitor
-from podling.node.kubelet.pods.node_shutdown import ShutdownPolicy
+from podling.node.kubelet.shutdown.logind import LOGIND, ShutdownInhibitor
+from podling.node.kubelet.shutdown.node_shutdown import ShutdownPolicy
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.node_harness import DEADLINE, NODE, Node, condition, phase_is
 

@@ -8,8 +8,8 @@ import pytest
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
+from podling.cluster.certificates import Authority
 from podling.kube.objects.meta import Object
-from podling.launcher.certificates import Authority
 from podling.node import disk_usage
 from podling.node.kubelet.containers import references
 from podling.node.kubelet.containers.downward import PodFacts

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.backups import schedule
-from podling.launcher.backups.schedule import Schedule
-from podling.launcher.layout import Layout
+from podling.admin.backups import schedule
+from podling.admin.backups.schedule import Schedule
+from podling.cluster.layout import Layout
 
 HOURLY = Schedule(every=3600, keep=3, folder="/my backups", prefix="vm1", last=1000)
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from podling.admin.backups import snapshot_download
+from podling.admin.backups.snapshot_download import DownloadError, Endpoint
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.offline import saved_snapshot
 from podling.controlplane.store.requests import PutRequest
 from podling.controlplane.wal.disk import OsDisk
-from podling.launcher.certificates import Authority, Subject
-from podling.launcher.store import snapshot_download
-from podling.launcher.store.snapshot_download import DownloadError, Endpoint
 from tests.controlplane.store.members import Members
 from tests.ports import free_ports
 

@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from podling.launcher.machines import diagnosis
-from podling.launcher.machines.diagnosis import MachineState
-from podling.launcher.machines.messages import Link, Report
-from podling.launcher.machines.roster import Machine
+from podling.admin.machines import diagnosis
+from podling.admin.machines.diagnosis import MachineState
+from podling.cluster.machine_messages import Link, Report
+from podling.cluster.roster import Machine
 
 DAY = 24 * 3600.0
 MACHINES = (*(Machine(name, "", name) for name in "abc"), Machine("n", "", "n", "node"))

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from podling.launcher.machines.roster import Machine, MachineError
-from podling.launcher.machines.tokens import Grant, Token
+from podling.admin.machines.tokens import Grant, Token
+from podling.cluster.roster import Machine, MachineError
 
 TOKEN = Token.parse(f"abc123.{'s' * 16}.{'0' * 32}")
 GRANT = Grant(TOKEN.id, TOKEN.digest, expiration=100.0, uses=1)

@@ -4,12 +4,12 @@ import contextlib
 
 import pytest
 
-from podling.launcher.machines import upgrades
-from podling.launcher.machines.agent.lifecycle import is_due
-from podling.launcher.machines.diagnosis import MachineState
-from podling.launcher.machines.messages import Report
-from podling.launcher.machines.roster import Machine, MachineError
-from podling.launcher.machines.upgrades import Release
+from podling.admin.agent.lifecycle import is_due
+from podling.admin.machines import upgrades
+from podling.admin.machines.diagnosis import MachineState
+from podling.admin.machines.upgrades import Release
+from podling.cluster.machine_messages import Report
+from podling.cluster.roster import Machine, MachineError
 
 REPLICAS = A, B, C = tuple(Machine(name, "", name) for name in "abc")
 NODE = Machine("n", "", "n", "node")

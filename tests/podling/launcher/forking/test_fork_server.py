@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import wait_for
 from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.launcher.forking.fork_server import PROTOCOL
-from podling.launcher.layout import Layout
-from podling.launcher.waiting import wait_for
 
 OWN = "127.1.0.3"
 """An address whose ports no outgoing connection takes, as it might those of 127.0.0.1."""
@@ -24,11 +24,11 @@ LENT = "127.1.0.4"
 
 PROGRAM = """
 import os, signal, socket, sys, pathlib
-from podling.launcher.errors import LauncherError
+from podling.cluster.errors import LauncherError
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.forking.fork_server import ForkServer
-from podling.launcher.layout import Layout
+from podling.cluster.layout import Layout
 
 layout = Layout.at(pathlib.Path(sys.argv[1]))
 listener = socket.socket(fileno=int(sys.argv[2]))

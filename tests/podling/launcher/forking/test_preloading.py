@@ -3,7 +3,7 @@
 from dataclasses import make_dataclass
 from pathlib import Path
 
-from podling.launcher.preloading import cached_dataclasses
+from podling.launcher.forking.preloading import cached_dataclasses
 
 
 def test_a_damaged_cache_is_written_once_and_holds_no_values(tmp_path: Path) -> None:

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from podling.cluster.layout import Layout
 from podling.launcher.forking import process_logs
-from podling.launcher.layout import Layout
 
 INFO = "2026-01-31T12:00:00.123Z INFO    x podling.a: all is well"
 ERROR = "2026-01-31T12:00:00.124Z ERROR   x podling.a: the disk is full"

@@ -6,8 +6,8 @@ import socket
 
 import pytest
 
+from podling.cluster.layout import Layout
 from podling.launcher.forking.shared_listeners import SharedListeners
-from podling.launcher.layout import Layout
 from podling.proxy.services.routing_table import Frontend
 from tests.podling.launcher.forking.test_fork_server import OWN, address, layout, listener
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from podling.cluster.waiting import wait_for
 from podling.launcher.forking import process_lock, warm_server
 from podling.launcher.forking.warm_server import Descriptors
-from podling.launcher.waiting import wait_for
 
 PROGRAM = """
 import json, os, sys

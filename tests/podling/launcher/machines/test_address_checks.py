@@ -2,9 +2,9 @@
 
 import pytest
 
-from podling.launcher.cluster_file import Cluster
-from podling.launcher.machines.agent import address_checks
-from podling.launcher.machines.roster import Machine, MachineError
+from podling.admin.agent import address_checks
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.roster import Machine, MachineError
 
 CLUSTER = Cluster(1, 1, "10.44.0.0/16", "127.9.0.1", 6443, "10.44.0.10", "machines", (), ())
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher import addresses, cluster_file
-from podling.launcher.layout import Layout
-from podling.launcher.this_machine import ThisMachine
+from podling.cluster import addresses, cluster_file
+from podling.cluster.layout import Layout
 from podling.node.kubelet.volumes import node_mounts, sub_paths
+from podling.programs.adapters.local_cloud_provider import ThisMachine
 
 
 def test_a_sub_path_that_is_still_mounted_keeps_its_files(tmp_path: Path) -> None:

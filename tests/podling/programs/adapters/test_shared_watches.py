@@ -9,17 +9,17 @@ import grpc
 import grpc.aio
 import pytest
 
-from podling.controlplane.apiserver.cluster_grpc.server import (
+from podling.controlplane.apiserver.frontends.grpc.server import (
     ClusterReport,
     GrpcServer,
     GrpcServerConfig,
 )
-from podling.controlplane.apiserver.rest.http_server import TlsFiles
-from podling.controlplane.apiserver.rest.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.frontends.http_server import TlsFiles
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.objects import errors
-from podling.launcher.programs.shared_watches import SharedWatches
+from podling.programs.adapters.shared_watches import SharedWatches
 from tests.controlplane.apiserver.api import ADMIN, PATIENCE, Api, config_map, running_api
 from tests.controlplane.apiserver.server import HOST, Certificates
 

@@ -6,8 +6,8 @@ import math
 import pytest
 
 from podling.aiokit.tasks import TaskSet
-from podling.simulate.histories import Operation, Outcome, Recorder, RecordingClient
-from podling.simulate.linearizability import Read, Write
+from podling.simulate.checkers.histories import Operation, Outcome, Recorder, RecordingClient
+from podling.simulate.checkers.linearizability import Read, Write
 
 
 def standing_clock() -> float:

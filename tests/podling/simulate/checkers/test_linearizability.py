@@ -8,8 +8,8 @@ from dataclasses import replace
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from podling.simulate.histories import Operation, Outcome
-from podling.simulate.linearizability import (
+from podling.simulate.checkers.histories import Operation, Outcome
+from podling.simulate.checkers.linearizability import (
     CompareAndSet,
     Model,
     Read,

@@ -14,10 +14,10 @@ from podling.controlplane.store.requests import (
     RangeRequest,
     RangeResponse,
 )
-from podling.simulate.histories import Operation, Outcome
-from podling.simulate.linearizability import check
-from podling.simulate.revision_order import RevisionOrder, check_revisions
-from podling.simulate.store_model import StoreModel
+from podling.simulate.checkers.histories import Operation, Outcome
+from podling.simulate.checkers.linearizability import check
+from podling.simulate.checkers.revision_order import RevisionOrder, check_revisions
+from podling.simulate.checkers.store_model import StoreModel
 from tests.podling.simulate.store_histories import EVERYTHING, World
 
 SEEDS = st.integers(0, 2**32)

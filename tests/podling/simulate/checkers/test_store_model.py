@@ -10,7 +10,7 @@ from podling.controlplane.store import requests as rq
 from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.machine import commands, ranges
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
-from podling.simulate.store_model import Evaluation, Timeline, comparable
+from podling.simulate.checkers.store_model import Evaluation, Timeline, comparable
 
 KEYS = (b"a", b"b", b"ba", b"c")
 ENDS = (b"", b"", b"b", b"c", rq.NO_END)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.simulate.disk import MemoryDisk, PowerLost
-from podling.simulate.disk_content import SECTOR
-from podling.simulate.network import Delay
+from podling.simulate.store.disk import MemoryDisk, PowerLost
+from podling.simulate.store.disk_content import SECTOR
+from podling.simulate.store.network import Delay
 from tests.contract.disk import DiskContract
 
 ROOT = Path("/data")

@@ -3,7 +3,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from podling.simulate.network import Delay, MemoryNetwork, MemoryTransport
+from podling.simulate.store.network import Delay, MemoryNetwork, MemoryTransport
 from tests.controlplane.replica.contract_transport import Recorder, TransportContract, append
 from tests.waiting import until
 

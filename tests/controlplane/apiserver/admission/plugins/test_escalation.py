@@ -1,13 +1,13 @@
 import pytest
 
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.bootstrap_policy.rules import allow, allow_paths
-from podling.controlplane.apiserver.access.escalation import EscalationCheck
-from podling.controlplane.apiserver.access.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.admission.plugins.escalation import EscalationCheck
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow, allow_paths
+from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import user
-from tests.controlplane.apiserver.access.rbac_objects import READ_PODS, binding, role
+from tests.controlplane.apiserver.authorization.attributes import user
+from tests.controlplane.apiserver.authorization.rbac_objects import READ_PODS, binding, role
 
 RBAC = "rbac.authorization.k8s.io"
 ROOT = user("root", "system:masters")

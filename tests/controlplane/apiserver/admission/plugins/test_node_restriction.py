@@ -8,12 +8,12 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from podling.controlplane.apiserver.access import node_restriction
-from podling.controlplane.apiserver.registry.admission import Admission
+from podling.controlplane.apiserver.admission.chain import Admission
+from podling.controlplane.apiserver.admission.plugins import node_restriction
 from podling.kube.objects import errors
 from podling.kube.objects.meta import MIRROR, Object
-from tests.controlplane.apiserver.access.attributes import user
-from tests.controlplane.apiserver.access.writes import Existing, named, write
+from tests.controlplane.apiserver.admission.plugins.writes import Existing, named, write
+from tests.controlplane.apiserver.authorization.attributes import user
 
 OWNER = {
     "apiVersion": "v1", "kind": "Node", "name": "n1", "uid": "uid-of-n1", "controller": True,

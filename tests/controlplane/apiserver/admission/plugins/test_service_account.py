@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.registry.service_account_admission import TOKEN_FOLDER
+from podling.controlplane.apiserver.admission.plugins.service_account import TOKEN_FOLDER
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import CONFIG, PODS, Api, pod, running_api
 

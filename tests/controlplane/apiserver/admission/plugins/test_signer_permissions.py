@@ -1,8 +1,8 @@
 import pytest
 
-from podling.controlplane.apiserver.access import signer_permissions
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import ALLOW, DENY, Attributes, Decision
+from podling.controlplane.apiserver.admission.plugins import signer_permissions
+from podling.controlplane.apiserver.authorization.authz import ALLOW, DENY, Attributes, Decision
+from podling.controlplane.apiserver.users import User
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object

@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from podling.controlplane.apiserver.access.authn import User
-from podling.controlplane.apiserver.access.authz import kind_of
-from podling.controlplane.apiserver.registry.admission import Admission
+from podling.controlplane.apiserver.admission.chain import Admission
+from podling.controlplane.apiserver.authorization.authz import kind_of
+from podling.controlplane.apiserver.users import User
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.access.attributes import user
+from tests.controlplane.apiserver.authorization.attributes import user
 
 NODE = user("system:node:n1", "system:nodes")
 

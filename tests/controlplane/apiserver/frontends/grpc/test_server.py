@@ -13,14 +13,14 @@ import pytest
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
-from podling.controlplane.apiserver.cluster_grpc.server import (
+from podling.controlplane.apiserver.frontends.grpc.server import (
     ClusterReport,
     GrpcServer,
     GrpcServerConfig,
     ReplicaReport,
 )
-from podling.controlplane.apiserver.cluster_grpc.status_codes import STATUS_METADATA
-from podling.controlplane.apiserver.rest.http_server import TlsFiles
+from podling.controlplane.apiserver.frontends.grpc.status_codes import STATUS_METADATA
+from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api

@@ -4,15 +4,15 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from podling.controlplane.apiserver.rest import kubelet_logs
-from podling.controlplane.apiserver.rest.kubelet_logs import KubeletLogs
-from podling.controlplane.apiserver.rest.logs import NodeAddress
+from podling.controlplane.apiserver.rest.handlers import node_client
+from podling.controlplane.apiserver.rest.handlers.logs import NodeAddress
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletLogs
 
 
 async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_up(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(kubelet_logs, "ANSWER_SECONDS", 0.05)
+    monkeypatch.setattr(node_client, "ANSWER_SECONDS", 0.05)
     gone = asyncio.Event()
 
     async def silent(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

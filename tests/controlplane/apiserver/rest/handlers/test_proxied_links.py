@@ -1,6 +1,6 @@
 import pytest
 
-from podling.controlplane.apiserver.rest.proxied_links import ProxiedLinks
+from podling.controlplane.apiserver.rest.handlers.proxied_links import ProxiedLinks
 
 LINKS = ProxiedLinks("/proxy", "api:6443", frozenset({"10.0.0.1:80"}))
 

@@ -12,8 +12,8 @@ from yarl import URL
 
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.request import bodies, routes
-from podling.controlplane.apiserver.rest import proxy_targets
-from podling.controlplane.apiserver.rest.proxy_targets import ProxyName, Target
+from podling.controlplane.apiserver.rest.handlers import proxy_targets
+from podling.controlplane.apiserver.rest.handlers.proxy_targets import ProxyName, Target
 from podling.kube.objects.errors import ApiError
 from tests.controlplane.apiserver.api import PODS, pod
 from tests.controlplane.apiserver.server import Certificates, running_server

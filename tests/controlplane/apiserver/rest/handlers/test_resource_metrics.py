@@ -7,7 +7,7 @@ from typing import Any
 import orjson
 import pytest
 
-from podling.controlplane.apiserver.rest.own_usage import OwnUsage, Sample
+from podling.controlplane.apiserver.rest.handlers.own_usage import OwnUsage, Sample
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, PODS, Api, pod, running_api

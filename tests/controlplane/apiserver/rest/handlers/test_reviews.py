@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from tests.controlplane.apiserver.api import Api
 
 AUTHORIZATION = "/apis/authorization.k8s.io/v1"

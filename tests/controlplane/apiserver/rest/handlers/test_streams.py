@@ -2,8 +2,8 @@
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import AUTHENTICATED, User
-from podling.controlplane.apiserver.rest.streams import node_target
+from podling.controlplane.apiserver.rest.handlers.streams import node_target
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.objects.errors import BadRequest
 from tests.controlplane.apiserver.api import PODS, Api, pod
 

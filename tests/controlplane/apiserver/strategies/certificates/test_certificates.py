@@ -5,10 +5,10 @@ import copy
 
 import pytest
 
-from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.strategies import STRATEGIES
 from podling.controlplane.apiserver.strategies.certificates.certificate_requests import approve
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.controlplane.apiserver.users import User
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object

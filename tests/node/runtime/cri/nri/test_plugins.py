@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from podling.aiokit.tasks import TaskSet
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.nri import ttrpc
+from podling.node.runtime.cri.nri import ttrpc
 from podling.node.runtime.nripb import nri_pb2 as nri
 from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node

@@ -1,8 +1,8 @@
 import asyncio
 import socket
 
-from podling.launcher.storage_socket.frame_writer import FrameWriter
-from podling.launcher.storage_socket.messages import FrameReader, Kind
+from podling.programs.adapters.storage_socket.frame_writer import FrameWriter
+from podling.programs.adapters.storage_socket.messages import FrameReader, Kind
 
 
 async def test_a_full_batch_is_sent_at_once_and_the_rest_after_the_pass() -> None:

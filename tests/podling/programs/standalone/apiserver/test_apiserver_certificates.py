@@ -9,9 +9,9 @@ import yaml
 from cryptography import x509
 
 from podling.aiokit.clock import system_wall_clock
-from podling.controlplane.apiserver.rest.http_server import TlsFiles, server_context
-from podling.launcher.apiserver import apiserver_certificates
-from podling.launcher.apiserver.apiserver_settings import ApiServerFlags, settings
+from podling.controlplane.apiserver.frontends.http_server import TlsFiles, server_context
+from podling.programs.standalone.apiserver import apiserver_certificates
+from podling.programs.standalone.apiserver.apiserver_settings import ApiServerFlags, settings
 
 
 def serve(folder: Path, address: str = "127.0.0.1", port: int = 6443) -> TlsFiles:

@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 
-from podling.launcher.apiserver.apiserver_settings import (
+from podling.cluster.errors import LauncherError
+from podling.programs.standalone.apiserver.apiserver_settings import (
     ApiServerFlags,
     ApiServerSettings,
     settings,
 )
-from podling.launcher.errors import LauncherError
 
 ETCD = "http://127.0.0.1:2379"
 

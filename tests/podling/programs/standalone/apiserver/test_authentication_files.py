@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from podling.launcher.apiserver import authentication_files
-from podling.launcher.apiserver.authentication_flags import ISSUER, AuthenticationFlags
-from podling.launcher.certificates import CredentialsError
-from podling.launcher.flag_values import SettingsError
+from podling.cluster.certificates import CredentialsError
+from podling.cluster.flag_values import SettingsError
+from podling.programs.standalone.apiserver import authentication_files
+from podling.programs.standalone.apiserver.authentication_flags import ISSUER, AuthenticationFlags
 
 
 def test_without_flags_a_key_is_made_and_kept(tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import yaml
 
-from podling.launcher.store.config_file import ConfigFileError, read, settings_of
-from podling.launcher.store.store_flags import StoreFlags
+from podling.programs.standalone.store.config_file import ConfigFileError, read, settings_of
+from podling.programs.standalone.store.store_flags import StoreFlags
 
 
 @pytest.fixture

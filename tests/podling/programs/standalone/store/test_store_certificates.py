@@ -8,12 +8,12 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.replica.peers.peer_security import PeerTls
-from podling.launcher.certificates import Authority, Subject
-from podling.launcher.store import store_certificates
-from podling.launcher.store.store_certificates import CertificateError
-from podling.launcher.store.store_flags import StoreFlags
-from podling.launcher.store.store_settings import StoreSettings, settings
+from podling.programs.standalone.store import store_certificates
+from podling.programs.standalone.store.store_certificates import CertificateError
+from podling.programs.standalone.store.store_flags import StoreFlags
+from podling.programs.standalone.store.store_settings import StoreSettings, settings
 
 CLIENTS = {
     "listen_client_urls": "https://10.0.0.1:2379",

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.store_flags import StoreFlags
-from podling.launcher.store.store_settings import StoreSettings, settings
+from podling.cluster.errors import LauncherError
+from podling.programs.standalone.store.store_flags import StoreFlags
+from podling.programs.standalone.store.store_settings import StoreSettings, settings
 
 
 def checked(**flags: Any) -> StoreSettings:

@@ -10,13 +10,13 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.certificates import Authority, Subject
 from podling.controlplane.store import errors
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.jwt_signer import JwtSigner
-from podling.launcher.certificates import Authority, Subject
-from podling.launcher.store import token_keys
-from podling.launcher.store.token_keys import TokenKeyError
-from podling.launcher.store.token_options import parse
+from podling.programs.standalone.store import token_keys
+from podling.programs.standalone.store.token_keys import TokenKeyError
+from podling.programs.standalone.store.token_options import parse
 
 PEM = serialization.Encoding.PEM
 PKCS8 = serialization.PrivateFormat.PKCS8

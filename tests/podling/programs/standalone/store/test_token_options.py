@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.launcher.flag_values import SettingsError
-from podling.launcher.store.token_options import JwtOptions, parse
+from podling.cluster.flag_values import SettingsError
+from podling.programs.standalone.store.token_options import JwtOptions, parse
 
 
 def test_tokens_are_simple_or_signed() -> None:

@@ -16,7 +16,7 @@ unknown fields are ignored, so a new field needs a default.
 
 from dataclasses import dataclass, field
 
-from podling.launcher.machines.roster import Machine, Roster
+from podling.cluster.roster import Machine, Roster
 
 CLOCK_SKEW_MAX = 60.0
 """Seconds; tokens of service accounts are valid this long before they were issued, no longer."""

@@ -8,15 +8,15 @@ import logging
 from collections.abc import Sequence
 
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.access.authn import User
 from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.admission.chain import CREATE, Admission
 from podling.controlplane.apiserver.registry import object_meta
-from podling.controlplane.apiserver.registry.admission import CREATE, Admission
 from podling.controlplane.apiserver.registry.registry import LeaseFor, Registry
 from podling.controlplane.apiserver.request import routes
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import Put, Storage, StorageError
+from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import EVENT
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.meta import Object

@@ -1,0 +1,1 @@
+"""Admission control: the chain of plugins that may change or refuse a write."""

@@ -1,0 +1,1 @@
+"""The built-in admission plugins, named as in kube-apiserver."""

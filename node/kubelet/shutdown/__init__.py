@@ -1,0 +1,1 @@
+"""Graceful node shutdown: notices that the machine powers off, and stops pods in order."""

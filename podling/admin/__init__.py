@@ -1,0 +1,1 @@
+"""Administration of a running cluster: machines, the machine agent, and backups."""

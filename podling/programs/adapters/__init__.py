@@ -1,0 +1,1 @@
+"""Adapters that implement the interface of one component by means of another."""

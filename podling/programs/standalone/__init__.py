@@ -1,0 +1,1 @@
+"""Programs that run one component alone, with the flags of its upstream counterpart."""

@@ -1,0 +1,1 @@
+"""Checkers that judge a recorded history of store operations against a model."""
