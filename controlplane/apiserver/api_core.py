@@ -12,29 +12,7 @@ from functools import partial
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.access_control import AccessControl
-from podling.controlplane.apiserver.admission.chain import AdmissionChain, AdmissionPlugin
-from podling.controlplane.apiserver.admission.listers import Existing
-from podling.controlplane.apiserver.admission.plugins.access_plugins import (
-    DeviceAdminAccess,
-    EscalationPrevention,
-    NodeRestriction,
-    SignerPermissions,
-)
-from podling.controlplane.apiserver.admission.plugins.admission_plugins import (
-    DefaultTolerationSeconds,
-    NamespaceLifecycle,
-    PodResizeValidator,
-    PodTopologyLabels,
-)
-from podling.controlplane.apiserver.admission.plugins.class_plugins import Priority, RuntimeClass
-from podling.controlplane.apiserver.admission.plugins.limit_ranger import LimitRanger
-from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
-from podling.controlplane.apiserver.admission.plugins.service_account import ServiceAccount
-from podling.controlplane.apiserver.admission.plugins.storage_plugins import (
-    DefaultClass,
-    PersistentVolumeClaimResize,
-    StorageObjectInUseProtection,
-)
+from podling.controlplane.apiserver.admission import built_in as admission
 from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.controlplane.apiserver.allocators.service_addresses import (
@@ -55,35 +33,16 @@ from podling.controlplane.apiserver.custom_resources.definition_controller impor
     DefinitionController,
     DefinitionDependencies,
 )
-from podling.controlplane.apiserver.discovery.discovery import Discovery
-from podling.controlplane.apiserver.discovery.issuer import KEYS, IssuerDocuments
-from podling.controlplane.apiserver.discovery.openapi import OpenApi
 from podling.controlplane.apiserver.event_batches import EventBatches
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.readiness import Readiness
 from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
 from podling.controlplane.apiserver.registry.write_hooks import Hooks
-from podling.controlplane.apiserver.resources.built_in import BINDING, built_in, unstored
+from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
-from podling.controlplane.apiserver.resources.measured import MEASURED
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest.documents import RestDocuments
-from podling.controlplane.apiserver.rest.handlers.component_statuses import ComponentStatuses
-from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
-from podling.controlplane.apiserver.rest.handlers.logs import RestLogs
-from podling.controlplane.apiserver.rest.handlers.own_usage import OwnUsage
-from podling.controlplane.apiserver.rest.handlers.proxy import RestProxy
-from podling.controlplane.apiserver.rest.handlers.resource_metrics import ResourceMetrics
-from podling.controlplane.apiserver.rest.handlers.reviews import Reviews
-from podling.controlplane.apiserver.rest.handlers.streams import RestStreams
-from podling.controlplane.apiserver.rest.handlers.subresources import RestSubresources
-from podling.controlplane.apiserver.rest.handlers.token_requests import TokenRequests, TokenReviews
-from podling.controlplane.apiserver.rest.handlers.unstored import Handler, creation
 from podling.controlplane.apiserver.rest.in_flight import InFlight
-from podling.controlplane.apiserver.rest.objects import RestObjects
-from podling.controlplane.apiserver.rest.paths import RestPaths
-from podling.controlplane.apiserver.rest.request_handler import RequestHandler
-from podling.controlplane.apiserver.rest.responses import Responses
+from podling.controlplane.apiserver.rest_assembly import RestAssembly
 from podling.controlplane.apiserver.server_leases import (
     component_pods,
     endpoints_plan,
@@ -107,26 +66,12 @@ from podling.controlplane.apiserver.watch_cache.object_lists import REFRESH_SECO
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
 from podling.controlplane.apiserver.webhook_client import WebhookClient
-from podling.kube import schema_descriptions
 from podling.kube.kinds import (
-    COMPONENT_STATUS,
     ENDPOINT_SLICE,
     ENDPOINTS,
     EVENT,
-    INGRESS,
-    LEASE,
-    LIMIT_RANGE,
-    NAMESPACE,
-    NODE,
-    PERSISTENT_VOLUME_CLAIM,
     POD,
-    PRIORITY_CLASS,
-    RESOURCE_QUOTA,
-    RUNTIME_CLASS,
     SERVICE,
-    SERVICE_ACCOUNT,
-    STORAGE_CLASS,
-    TOKEN_REVIEW,
     Kind,
 )
 from podling.kube.objects import errors
@@ -176,7 +121,21 @@ class ApiCore:
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
-        self.handler = self._handler()
+        self.handler = RestAssembly(
+            config,
+            dependencies,
+            self.catalogue,
+            self.cache,
+            self._cached,
+            self.lists,
+            self.watches,
+            self.registry,
+            self.access,
+            self.authentication,
+            self.in_flight,
+            self.metrics,
+            self.readiness,
+        ).handler()
         new = NewObjects(
             storage, self.lists.refresh, dependencies.clock, dependencies.ids, system_objects.USER
         )
@@ -318,44 +277,21 @@ class ApiCore:
         self._range = ServiceRange(ipaddress.ip_network(config.service_range))
         self._claims = AddressClaims(storage, dependencies.clock, dependencies.ids)
         self._node_ports = NodePorts(storage, dependencies.rng)
-        plugins: dict[str, AdmissionPlugin] = {
-            "NodeRestriction": NodeRestriction(self.access, self.cache, self.catalogue),
-            "NamespaceLifecycle": NamespaceLifecycle(self._existing(NAMESPACE)),
-            "LimitRanger": LimitRanger(self._existing(LIMIT_RANGE)),
-            "ServiceAccount": ServiceAccount(self._existing(SERVICE_ACCOUNT), dependencies.rng),
-            "Priority": Priority(self._existing(PRIORITY_CLASS)),
-            "DefaultTolerationSeconds": DefaultTolerationSeconds(
-                config.not_ready_toleration_seconds, config.unreachable_toleration_seconds
-            ),
-            "PersistentVolumeClaimResize": PersistentVolumeClaimResize(
-                self._existing(STORAGE_CLASS)
-            ),
-            "StorageObjectInUseProtection": StorageObjectInUseProtection(),
-            "PodTopologyLabels": PodTopologyLabels(self._existing(NODE)),
-            "PodResizeValidator": PodResizeValidator(self._existing(NODE)),
-            "RuntimeClass": RuntimeClass(self._existing(RUNTIME_CLASS)),
-            "DefaultStorageClass": DefaultClass(
-                PERSISTENT_VOLUME_CLAIM, self.cache, self.catalogue
-            ),
-            "DefaultIngressClass": DefaultClass(INGRESS, self.cache, self.catalogue),
-        }
-        enabled = [each for name, each in plugins.items() if name not in config.disabled_plugins]
-        always = (
-            EscalationPrevention(self.access),
-            SignerPermissions(self.access),
-            DeviceAdminAccess(self._existing(NAMESPACE)),
+        plugins = admission.PluginDependencies(
+            self.cache,
+            storage,
+            self.catalogue,
+            self.access,
+            dependencies.clock,
+            dependencies.rng,
+            config.not_ready_toleration_seconds,
+            config.unreachable_toleration_seconds,
         )
         return Registry(
             RegistryDependencies(
                 storage=storage,
-                admission=AdmissionChain([*enabled, *always]),
-                quota=ResourceQuota(
-                    self.cache,
-                    storage,
-                    self.catalogue.of(RESOURCE_QUOTA),
-                    dependencies.clock,
-                    enabled="ResourceQuota" not in config.disabled_plugins,
-                ),
+                admission=admission.chain(plugins, config.disabled_plugins),
+                quota=admission.quota(plugins, config.disabled_plugins),
                 hooks={SERVICE: self._service_hooks()},
                 lease_for=EventLeases(storage, config.event_ttl_seconds),
                 cached=self._lookup_cached,
@@ -363,22 +299,12 @@ class ApiCore:
                 ids=dependencies.ids,
                 rng=dependencies.rng,
                 heavy=self.heavy,
+                values_max=config.values_max,
             )
         )
 
-    def _issuer_documents(self) -> IssuerDocuments | None:
-        config, tokens = self._config.authentication.service_accounts, self.authentication.tokens
-        if config is None or tokens is None:
-            return None
-        keys, own = tokens.keys, f"https://{self._config.advertised}{KEYS}"
-        jwks_uri = config.jwks_uri or own
-        return IssuerDocuments(config.issuers[0], jwks_uri, keys.algorithms, keys.key_set())
-
     def _default_policy(self, new: NewObjects) -> DefaultPolicy:
         return DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)
-
-    def _existing(self, kind: Kind) -> Existing:
-        return Existing(self.cache, self._storage, self.catalogue.of(kind))
 
     def _first_objects(self) -> list[FirstObject]:
         own = self._config.advertised
@@ -422,72 +348,6 @@ class ApiCore:
                 self._dependencies.on_death,
             )
         )
-
-    def _handler(self) -> RequestHandler:
-        dependencies = self._dependencies
-        objects = RestObjects(
-            self.registry, self.lists, self.watches, dependencies.clock, self.heavy, self.access
-        )
-        documents = RestDocuments(
-            Discovery(self.catalogue),
-            OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load),
-            self._issuer_documents(),
-            self.heavy,
-            self.lists.refresh,
-        )
-        paths = RestPaths(
-            documents,
-            self.readiness,
-            self._metrics_text,
-            dependencies.store,
-            self._config.podling_version,
-        )
-        subresources = self._subresources(objects)
-        answers = {
-            **Reviews(self.access).answers,
-            TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
-        }
-        components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
-        shown = self._config.components
-        own = OwnUsage(shown.replica, dependencies.clock) if shown else None
-        usage = ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs, own)
-        handlers: dict[Kind, Handler] = {
-            BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
-            COMPONENT_STATUS: components.handle,
-            **{kind: creation(objects, answer) for kind, answer in answers.items()},
-            **dict.fromkeys(MEASURED, usage.handle),
-        }
-        self.catalogue.replace((), unstored(handlers))
-        return RequestHandler(
-            self.catalogue,
-            self.access,
-            self.in_flight,
-            objects,
-            subresources,
-            handlers,
-            paths,
-            Responses(self.heavy, dependencies.ids, self.metrics.observe),
-        )
-
-    def _subresources(self, objects: RestObjects) -> RestSubresources:
-        registry, catalogue, rng = self.registry, self.catalogue, self._dependencies.rng
-        nodes, node_kind = self._dependencies.node_logs, catalogue.of(NODE)
-        return RestSubresources(
-            registry,
-            objects,
-            RestLogs(registry, nodes, node_kind),
-            RestStreams(registry, nodes, node_kind),
-            RestProxy(registry, self.lists, catalogue, nodes, rng, self.heavy),
-            TokenRequests(registry, self._cached, catalogue, self.authentication.tokens),
-            Evictions(registry, self.lists, catalogue),
-        )
-
-    def _metrics_text(self) -> bytes:
-        self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)
-        self.metrics.in_flight.labels("mutating").set(self.in_flight.writes)
-        self.metrics.watches.labels("WATCH").set(self.cache.watch_count())
-        self.metrics.cache_revision.set(self.cache.revision)
-        return self.metrics.text()
 
     def _cluster_ip(self, namespace: str, name: str) -> str:
         found = self._lookup_cached(self.catalogue.of(SERVICE), namespace, name)

@@ -58,6 +58,9 @@ class ApiCoreConfig:
     """Pods may have addresses in 127.0.0.0/8."""
     watch_buffer_bytes: int = 16 << 20
     """What may wait for one watching client before it is cut off."""
+    values_max: int = 125_000
+    """The most JSON values in a stored object, defaults included; a dense CRD of 1.5 MiB has
+    110,000. A request body may have more, so that any object that was read can be sent back."""
     in_flight: InFlightConfig = field(default_factory=InFlightConfig)
     watch_cache: WatchCacheConfig = field(default_factory=WatchCacheConfig)
 
@@ -74,7 +77,7 @@ class ApiCoreDependencies:
     ids: IdSource
     rng: Random
     metrics: CollectorRegistry
-    node_logs: NodeClient
+    nodes: NodeClient
     """Requests logs and streams from kubelets, and connects to the backends of `/proxy`."""
     on_death: OnDeath
     """Called when a task dies that the server cannot run without."""

@@ -13,7 +13,10 @@ from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.frontends.http_server import HttpServer, HttpServerConfig
-from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClientFiles, KubeletLogs
+from podling.controlplane.apiserver.rest.handlers.node_client import (
+    KubeletClient,
+    KubeletClientFiles,
+)
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.interface import Storage
 
@@ -55,13 +58,13 @@ class ApiServer:
     def __init__(
         self, config: ApiServerConfig, storage: Storage, dependencies: ApiServerDependencies
     ) -> None:
-        self._logs = KubeletLogs(config.kubelet_client)
+        self._kubelets = KubeletClient(config.kubelet_client)
         world = ApiCoreDependencies(
             dependencies.clock,
             dependencies.ids,
             dependencies.rng,
             dependencies.metrics,
-            self._logs,
+            self._kubelets,
             dependencies.on_death,
             dependencies.store,
         )
@@ -74,7 +77,7 @@ class ApiServer:
         )
 
     async def start(self) -> None:
-        await self._logs.start()
+        await self._kubelets.start()
         # The endpoint is advertised only once the listener accepts.
         await self.http.start()
         await self.core.start()
@@ -90,5 +93,5 @@ class ApiServer:
         # Watches end in their own tasks, which write the end of their answers.
         await asyncio.sleep(0)
         await self.http.stop()
-        await self._logs.stop()
+        await self._kubelets.stop()
         await self.core.stop()

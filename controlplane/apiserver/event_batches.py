@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from podling.aiokit.ids import IdSource
 from podling.controlplane.apiserver.access_control import AccessControl
-from podling.controlplane.apiserver.admission.chain import CREATE, Admission
+from podling.controlplane.apiserver.admission.attributes import CREATE
 from podling.controlplane.apiserver.registry import object_meta
 from podling.controlplane.apiserver.registry.registry import LeaseFor, Registry
 from podling.controlplane.apiserver.request import routes
@@ -74,7 +74,7 @@ class EventBatches:
         resource.structure.fill_zeros(event)
         time = timestamps.format_time(call.now)
         event = managed_fields.update(None, event, resource.schema, call.manager, time, "", EMPTY)
-        await self._registry.admit(Admission(CREATE, EVENT, namespace, name, event, None, user))
+        await self._registry.admit(call.admission(CREATE, EVENT, namespace, name, event))
         strategy.prepare_create(event, call.context())
         if wrong := strategy.validate(event):
             raise errors.Invalid(kind=EVENT, name=name, errors=wrong)

@@ -6,8 +6,8 @@ _MOVES = {
     (_API, f"{_API}.bootstrap"): "cluster_dns default_policy new_objects published_objects",
     (_API, f"{_API}.frontends"): "cluster_grpc:grpc",
     (f"{_API}.access", _API): "authn:users",
-    (f"{_API}.access", f"{_API}.admission.plugins"): (
-        "escalation node_restriction pod_credentials signer_permissions"
+    (f"{_API}.access", f"{_API}.admission.rules"): (
+        "escalation node_restriction:node_writes pod_credentials signer_permissions"
     ),
     (f"{_API}.access", f"{_API}.authentication"): "service_account_claims",
     (f"{_API}.access", f"{_API}.authorization"): (
@@ -22,10 +22,13 @@ _MOVES = {
         "health message_budget objects server status_codes"
     ),
     (f"{_API}.documents", f"{_API}.discovery"): "discovery gnostic issuer openapi swagger",
-    (f"{_API}.registry", f"{_API}.admission"): "admission:chain existing:listers",
+    (f"{_API}.registry", f"{_API}.admission"): (
+        "access_plugins:built_in admission:chain admission_plugins:built_in class_plugins:built_in "
+        "existing:listers storage_plugins:built_in"
+    ),
+    (f"{_API}.registry", f"{_API}.admission.rules"): "quota_charge",
     (f"{_API}.registry", f"{_API}.admission.plugins"): (
-        "access_plugins admission_plugins class_plugins limit_ranger quota_charge "
-        "resource_quota service_account_admission:service_account storage_plugins"
+        "limit_ranger resource_quota service_account_admission:service_account"
     ),
     (f"{_API}.rest", f"{_API}.frontends"): (
         "http_server inprocess_transport pipe request_bodies stream_sink web_socket_body"

@@ -28,7 +28,7 @@ from podling.controlplane.apiserver.authentication.config import AuthenticationC
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
-from podling.controlplane.apiserver.rest.handlers.node_client import KubeletLogs
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.storage.interface import Storage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.client.transport import Transport
@@ -75,7 +75,7 @@ class MemoryApiServer(ApiLink):
             ids,
             rng or Random(0),
             CollectorRegistry(),
-            KubeletLogs(None),
+            KubeletClient(None),
             report_death,
             heavy=HeavyWork(light=WAITS - 1),
         )

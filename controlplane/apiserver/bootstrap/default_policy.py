@@ -10,7 +10,8 @@ from collections.abc import Iterable
 from podling.controlplane.apiserver.authorization import reconciliation
 from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
 from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
-from podling.controlplane.apiserver.registry.registry import Call, Registry
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource

@@ -6,7 +6,8 @@ import orjson
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import Turn
-from podling.controlplane.apiserver.registry.registry import Call, Registry
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.encoded import Encoded

@@ -15,24 +15,20 @@ returns what is newest; neither an error nor "nothing to do" is concluded from i
 the store returns. (As kube-apiserver's GuaranteedUpdate does.)
 """
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
 from random import Random
 
 import orjson
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.controlplane.apiserver.admission.chain import (
-    CREATE,
-    DELETE,
-    UPDATE,
-    Admission,
-    AdmissionChain,
-)
+from podling.controlplane.apiserver.admission.attributes import CREATE, DELETE, UPDATE, Admission
+from podling.controlplane.apiserver.admission.chain import AdmissionChain
 from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
 from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
-from podling.controlplane.apiserver.registry import deletion, object_meta, version_rules
+from podling.controlplane.apiserver.registry import deletion, object_meta, write_steps
+from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.write_hooks import NoHook, WriteHook
 from podling.controlplane.apiserver.request.options import DeleteOptions, WriteOptions
 from podling.controlplane.apiserver.resources.record import Resource
@@ -44,31 +40,18 @@ from podling.controlplane.apiserver.storage.interface import (
     Storage,
     WriteResult,
 )
-from podling.controlplane.apiserver.strategies.strategy import Strategy, WriteContext
 from podling.controlplane.apiserver.users import User
-from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
-from podling.kube.objects import errors, generated_names, meta, timestamps
-from podling.kube.objects.errors import FieldError
-from podling.kube.objects.field_errors import TOLERATED
+from podling.kube.objects import errors, generated_names, meta
 from podling.kube.objects.meta import Object
-from podling.kube.patches import managed_fields, manager_entries
-from podling.kube.patches.field_sets import EMPTY
+from podling.kube.patches import managed_fields
 
 ATTEMPTS = 1000
 """Of a change that loses races. Clients do not retry a patch: upstream tries until its timeout."""
-VALUES_MAX = 125_000
-"""In an object that is stored, defaults included: a dense definition of 1.5 MiB has 110,000. A body
-may have more, so that every object that is read can be sent back."""
-MANAGER_MAX = 128
-"""Characters of a manager's name."""
 SELF = "kube-apiserver"
 """The manager of what the server writes on its own."""
 NAME_ATTEMPTS = 8
 """How many names are drawn for one object."""
-
-STATUS_WRITES = ("status", "binding")
-"""Subresources that leave the author's part of an object alone."""
 
 _NO_HOOK = NoHook()
 
@@ -80,42 +63,6 @@ CacheLookup = Callable[[Resource, str, str], KeyValue | None]
 
 #: The old object, which is its own, to the new one.
 Change = Callable[[Object], Object]
-
-
-@dataclass(slots=True)
-class Call:
-    """What one request carries through the pipeline."""
-
-    user: User
-    now: float
-    """Seconds since 1970 when the request came."""
-    options: WriteOptions = field(default_factory=WriteOptions)
-    warnings: list[str] = field(default_factory=list)
-    """For people, in `Warning` headers."""
-    agent: str = ""
-    """The client's User-Agent: it names the manager if the request does not."""
-    applies: bool = False
-    """Server-side apply has decided already who owns which field."""
-    weight: int = 0
-    """How many values the largest of its objects has, or the body: what they cost."""
-
-    version: Resource | None = None
-    """The version of the request, if it is not the storage version."""
-    replaces: KeyValue | None = None
-    """What the current attempt at an update replaces."""
-
-    def warn(self, texts: Sequence[str]) -> None:
-        """Say each once, however often the change is tried."""
-        if texts:
-            self.warnings = list(dict.fromkeys((*self.warnings, *texts)))
-
-    @property
-    def manager(self) -> str:
-        """Who owns what this call changes."""
-        return self.options.field_manager or self.agent.partition("/")[0][:MANAGER_MAX]
-
-    def context(self) -> WriteContext:
-        return WriteContext(self.now, self.user)
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +88,7 @@ class RegistryDependencies:
     ids: IdSource
     rng: Random
     heavy: HeavyWork
+    values_max: int
 
 
 class Registry:
@@ -150,14 +98,15 @@ class Registry:
         self._dependencies = parts
         self._storage = parts.storage
         self._heavy = parts.heavy
+        self._admission = parts.admission
 
     def call(self, user: User, options: WriteOptions | None = None, agent: str = SELF) -> Call:
         return Call(user, self._dependencies.clock(), options or WriteOptions(), agent=agent)
 
     async def admit(self, admission: Admission) -> None:
         """Run all plug-ins on a request that stores nothing."""
-        await self._dependencies.admission.mutate(admission)
-        await self._dependencies.admission.validate(admission)
+        await self._admission.mutate(admission)
+        await self._admission.validate(admission)
 
     async def get(self, resource: Resource, namespace: str, name: str) -> KeyValue:
         """The object as the store holds it now."""
@@ -187,14 +136,12 @@ class Registry:
     async def _create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
         name, uid = meta.name(obj), self._dependencies.ids()
         object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
-        obj = await self._heavy.run(call.weight, _manage, resource, obj, None, call, "")
-        admission = Admission(
-            CREATE, resource.kind, namespace, name, obj, None, call.user, "", call.options.dry_run
-        )
-        await self._dependencies.admission.mutate(admission)
-        await self._heavy.run(call.weight, _finish_create, resource, obj, call)
+        obj = await self._heavy.run(call.weight, write_steps.manage, resource, obj, None, call, "")
+        admission = call.admission(CREATE, resource.kind, namespace, name, obj)
+        await self._admission.mutate(admission)
+        await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
         call.warn([resource.warning] if resource.warning else [])
-        await self._dependencies.admission.validate(admission)
+        await self._admission.validate(admission)
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:
             raise errors.AlreadyExists(kind=resource.kind, name=name)
@@ -267,27 +214,26 @@ class Registry:
     async def _prepare_update(
         self, resource: Resource, new: Object, old: Object, call: Call, subresource: str
     ) -> Admission:
-        strategy, name = resource.strategy, meta.name(old)
-        object_meta.check_identity(resource.kind, new, meta.namespace(old), name)
+        strategy, namespace, name = resource.strategy, meta.namespace(old), meta.name(old)
+        object_meta.check_identity(resource.kind, new, namespace, name)
         object_meta.check_uid(resource.kind, new, old)
         object_meta.keep_server_fields(new, old)
-        new = await self._heavy.run(call.weight, _manage, resource, new, old, call, subresource)
-        admission = Admission(
-            UPDATE,
+        new = await self._heavy.run(
+            call.weight, write_steps.manage, resource, new, old, call, subresource
+        )
+        admission = call.admission(UPDATE, resource.kind, namespace, name, new, old, subresource)
+        await self._admission.mutate(admission)
+        await self._heavy.run(
+            call.weight,
+            write_steps.finish_update,
             resource.kind,
-            meta.namespace(old),
-            name,
+            strategy,
             new,
             old,
-            call.user,
+            call,
             subresource,
-            call.options.dry_run,
         )
-        await self._dependencies.admission.mutate(admission)
-        await self._heavy.run(
-            call.weight, _finish_update, resource.kind, strategy, new, old, call, subresource
-        )
-        await self._dependencies.admission.validate(admission)
+        await self._admission.validate(admission)
         return admission
 
     async def _replace(
@@ -335,11 +281,7 @@ class Registry:
         old = await self._load(resource, kv)
         deletion.check_preconditions(resource.kind, old, options)
         names = meta.namespace(old), meta.name(old)
-        admission = Admission(
-            DELETE, resource.kind, *names, None, old, call.user, dry_run=options.dry_run
-        )
-        await self._dependencies.admission.mutate(admission)
-        await self._dependencies.admission.validate(admission)
+        await self.admit(call.admission(DELETE, resource.kind, *names, None, old, options=options))
         if resource.strategy.orphans and not options.propagation_policy:
             options = deletion.orphaning(old, options)
             call.warn(list(filter(None, [resource.strategy.orphan_warning])))
@@ -388,7 +330,9 @@ class Registry:
             return WriteResult(same, expected, None if same else current)
         try:
             lease = await self._dependencies.lease_for(resource.kind)
-            value = await self._heavy.run(call.weight, _dump, resource.kind, obj, kv)
+            value = await self._heavy.run(
+                call.weight, write_steps.dump, resource.kind, obj, kv, self._dependencies.values_max
+            )
             patient = old is not None and resource.strategy.can_wait(obj, old)
             result = await quota.put(admission, Put(key, value, expected, lease), patient=patient)
         except OutcomeUnknown:
@@ -401,79 +345,3 @@ class Registry:
 
     def _hook(self, resource: Resource) -> WriteHook:
         return self._dependencies.hooks.get(resource.kind, _NO_HOOK)
-
-
-def _finish_create(resource: Resource, obj: Object, call: Call) -> None:
-    """What follows admission. Raises errors.Invalid."""
-    kind, strategy = resource.kind, resource.strategy
-    strategy.default(obj)
-    strategy.prepare_create(obj, call.context())
-    resource.structure.fill_zeros(obj, ("status",))
-    _judge(kind, meta.name(obj), version_rules.validate(strategy, obj, None, call.version), call)
-    call.warn(strategy.warnings(obj))
-
-
-def _finish_update(
-    kind: Kind, strategy: Strategy, new: Object, old: Object, call: Call, subresource: str
-) -> None:
-    """What follows admission. Raises errors.Invalid."""
-    entries = manager_entries.of(new)
-    if subresource == "status":
-        strategy.prepare_status(new, old, call.context())
-    elif subresource in ("", "scale"):
-        strategy.prepare_update(new, old, call.context())
-    elif part := strategy.parts.get(subresource):
-        part.prepare(new, old)
-    wrong = version_rules.update_errors(strategy, new, old, call.version, subresource)
-    object_meta.keep_managers(new, entries)
-    _judge(kind, meta.name(old), wrong, call)
-    if subresource not in STATUS_WRITES:  # warnings are for the author of the spec
-        call.warn(strategy.warnings(new))
-
-
-def _judge(kind: Kind, name: str, found: list[FieldError], call: Call) -> None:
-    """Warn of what is tolerated. Raises errors.Invalid for the rest."""
-    if found:
-        _raise_invalid(kind, name, [error for error in found if error.reason != TOLERATED])
-        call.warn([error.message for error in found])
-
-
-def _manage(
-    resource: Resource, new: Object, old: Object | None, call: Call, subresource: str
-) -> Object:
-    """The new state with its defaults and its `managedFields`.
-
-    What admission and the strategy change after this has no manager, nor has a binding.
-    """
-    call.warn(object_meta.deduplicate_owners(new))
-    resource.strategy.default(new)
-    resource.structure.fill_zeros(new, ("status",) if subresource in STATUS_WRITES else None)
-    if old is not None and subresource != "binding":
-        resource.upgrade(old, new)
-    if call.applies or subresource == "binding":
-        return new
-    now, reset = timestamps.format_time(call.now), resource.reset.get(subresource, EMPTY)
-    if call.version is not None:
-        return version_rules.manage(call.version, old, new, call.manager, now, subresource)
-    schema, empty = resource.schema, resource.structure.empty()
-    return managed_fields.update(old, new, schema, call.manager, now, subresource, reset, empty)
-
-
-def _raise_invalid(kind: Kind, name: str, wrong: list[FieldError]) -> None:
-    if wrong:
-        raise errors.Invalid(kind=kind, name=name, errors=wrong)
-
-
-def _dump(kind: Kind, obj: Object, kv: KeyValue | None) -> bytes:
-    """What is stored in the place of `kv`. Raises errors.BadRequest or errors.Invalid."""
-    try:
-        value = encoded.dump(obj)
-    except (TypeError, ValueError) as error:
-        raise errors.BadRequest(
-            f"{kind.resource} {meta.name(obj)!r} cannot be stored: {error}"
-        ) from error
-    grows = kv is None or len(value) > len(kv.value)
-    if grows and strict_json.has_more_values(value, VALUES_MAX):
-        text = f"must not have more than {VALUES_MAX} values, defaults included"
-        _raise_invalid(kind, meta.name(obj), [FieldError.forbidden("", text)])
-    return value

@@ -12,9 +12,10 @@ from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork, weigh
 from podling.controlplane.apiserver.registry import object_meta, patching
+from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.collection_deletion import delete_all
 from podling.controlplane.apiserver.registry.patching import Patch
-from podling.controlplane.apiserver.registry.registry import Call, Change, Deleted, Registry
+from podling.controlplane.apiserver.registry.registry import Change, Deleted, Registry
 from podling.controlplane.apiserver.request import bodies, negotiation, routes, warning_headers
 from podling.controlplane.apiserver.request.bodies import Decoded
 from podling.controlplane.apiserver.request.messages import (
@@ -347,18 +348,19 @@ class RestObjects:
 
     async def delete(self, request: ObjectRequest) -> ApiResponse:
         options = await self._delete_options(request)
-        call = self._registry.call(request.http.user, WriteOptions(dry_run=options.dry_run))
+        call = self._delete_call(request, options)
         deleted = await self._registry.delete(
             request.stored, request.namespace, request.name, options, call
         )
         if deleted.gone and not request.resource.returns_deleted_object:
-            return json_response(_success(request.kind, deleted))
+            headers = warning_headers.encode(call.warnings)
+            return json_response(_success(request.kind, deleted), headers=headers)
         return await self.written(request, deleted.obj, call)
 
     async def delete_collection(self, request: ObjectRequest) -> ApiResponse:
         """Delete what a list shows, and show what became of it."""
         options = await self._delete_options(request)
-        call = self._registry.call(request.http.user, WriteOptions(dry_run=options.dry_run))
+        call = self._delete_call(request, options)
         page = await self._lists.page(
             request.resource, request.namespace, list_options(request.http.query)
         )
@@ -367,6 +369,12 @@ class RestObjects:
         pieces = rendering.render_values(request.form, page.revision, shown)
         weight = WAITS if request.resource.waits else 0
         return await list_responses.respond(pieces, negotiation.JSON, self._heavy, weight)
+
+    def _delete_call(self, request: ObjectRequest, options: DeleteOptions) -> Call:
+        call = self._registry.call(request.http.user, WriteOptions(dry_run=options.dry_run))
+        if request.resource.conversion is not None:
+            call.version = request.resource
+        return call
 
     def call(self, request: ObjectRequest, options_kind: str) -> Call:
         options = write_options(request.http.query, options_kind)

@@ -18,7 +18,8 @@ from dataclasses import dataclass
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import next_beat
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.controlplane.apiserver.registry.registry import Call, Registry
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.server_leases import lease_keys, slice_plan

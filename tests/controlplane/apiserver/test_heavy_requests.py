@@ -3,6 +3,7 @@
 import asyncio
 import threading
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import orjson
@@ -11,7 +12,15 @@ import pytest
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import LIGHT, HeavyWork
 from podling.kube.encoding import strict_json
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
+from tests.controlplane.apiserver.api import (
+    CONFIG,
+    CONFIG_MAPS,
+    PODS,
+    Api,
+    config_map,
+    pod,
+    running_api,
+)
 from tests.waiting import until
 
 MANY = strict_json.MAX_VALUES
@@ -188,13 +197,11 @@ async def test_long_work_in_the_loop_takes_turns(monkeypatch: pytest.MonkeyPatch
     assert len(set(steps)) == len(steps) == 20
 
 
-async def test_an_object_is_counted_with_its_defaults(
-    api: Api, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("podling.controlplane.apiserver.registry.registry.VALUES_MAX", 3000)
+async def test_an_object_is_counted_with_its_defaults() -> None:
     body = pod("a")
     body["spec"]["containers"] = [container(n) for n in range(500)]
-    reply = await api.post(PODS, body)
+    async with running_api(config=replace(CONFIG, values_max=3000)) as api:
+        reply = await api.post(PODS, body)
     assert reply.status == 422
     assert "must not have more than 3000 values" in reply.json["message"]
 

@@ -1,1 +1,1 @@
-"""The built-in admission plugins, named as in kube-apiserver."""
+"""The admission plugins, one in each file. `admission.built_in` lists them in order."""

@@ -5,10 +5,10 @@ Source: the page "Limit Ranges" and the admission plug-in LimitRanger, whose tex
 
 from collections.abc import Callable, Iterator
 
-from podling.controlplane.apiserver.admission.chain import CREATE, DELETE, Admission
+from podling.controlplane.apiserver.admission.attributes import CREATE, UPDATE, Admission
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM, POD
-from podling.kube.objects import errors, meta, pod_resources, resource_lists
+from podling.kube.objects import meta, pod_resources, resource_lists
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import LIMITS, REQUESTS
 from podling.kube.objects.quantity import Quantity
@@ -27,6 +27,7 @@ class LimitRanger:
     """Applies every LimitRange of the namespace."""
 
     applies_to = (POD, PERSISTENT_VOLUME_CLAIM)
+    operations = (CREATE, UPDATE)
 
     def __init__(self, ranges: Existing) -> None:
         self._ranges = ranges
@@ -46,7 +47,7 @@ class LimitRanger:
             texts = list(dict.fromkeys(violations(admission.kind.kind, admission.obj, limit_range)))
             if texts:
                 message = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
-                raise errors.Forbidden(kind=admission.kind, name=admission.name, message=message)
+                raise admission.forbidden(message)
 
     def _of(self, admission: Admission) -> list[Object]:
         return sorted(self._ranges.all(admission.namespace), key=meta.name)
@@ -54,7 +55,7 @@ class LimitRanger:
 
 def _is_limited(admission: Admission) -> bool:
     """Whether the write may change what the object requests."""
-    if admission.operation == DELETE or (admission.old and meta.is_deleting(admission.old)):
+    if admission.old and meta.is_deleting(admission.old):
         return False
     if admission.kind == POD:
         created = admission.operation == CREATE and not admission.subresource

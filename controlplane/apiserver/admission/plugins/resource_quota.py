@@ -9,8 +9,8 @@ import asyncio
 from weakref import WeakValueDictionary
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.apiserver.admission.chain import Admission
-from podling.controlplane.apiserver.admission.plugins.quota_charge import charge
+from podling.controlplane.apiserver.admission.attributes import Admission
+from podling.controlplane.apiserver.admission.rules.quota_charge import charge
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import KeyValue, Put, Storage, WriteResult

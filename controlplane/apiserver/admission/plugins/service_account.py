@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Iterator
 from random import Random
 
-from podling.controlplane.apiserver.admission.chain import CREATE, Admission
+from podling.controlplane.apiserver.admission.attributes import CREATE, UPDATE, Admission
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.kube.kinds import POD
 from podling.kube.objects import errors, generated_names, meta
@@ -35,6 +35,7 @@ class ServiceAccount:
     """Gives new pods an account, and the account's token."""
 
     applies_to = (POD,)
+    operations = (CREATE, UPDATE)
 
     def __init__(self, accounts: Existing, rng: Random) -> None:
         self._accounts = accounts

@@ -8,7 +8,8 @@ from dataclasses import replace
 from typing import Final
 
 from podling.controlplane.apiserver.registry import deletion
-from podling.controlplane.apiserver.registry.registry import Call, Change, Registry
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import Change, Registry
 from podling.controlplane.apiserver.request.options import DeleteOptions, ListOptions
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.rest.objects import ObjectRequest

@@ -39,7 +39,7 @@ def client_context(files: KubeletClientFiles) -> ssl.SSLContext:
     return context
 
 
-class KubeletLogs:
+class KubeletClient:
     """Component, `api_core.NodeClient`."""
 
     name = "kubelet-client"

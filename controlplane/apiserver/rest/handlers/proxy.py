@@ -25,7 +25,7 @@ from podling.controlplane.apiserver.request.options import ListOptions
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest.handlers import proxy_targets, streams
+from podling.controlplane.apiserver.rest.handlers import connect_admission, proxy_targets, streams
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream
 from podling.controlplane.apiserver.rest.handlers.proxied_links import ProxiedLinks
 from podling.controlplane.apiserver.rest.handlers.proxy_targets import ProxyName, Target
@@ -110,6 +110,15 @@ class RestProxy:
     ) -> ApiResponse:
         """`body`, if it has yet to come, is passed on as it does."""
         tail = proxy_targets.raw_tail(http.path, route)
+        warnings = await connect_admission.admit(
+            self._registry, http, route, resource, {"path": tail}
+        )
+        response = await self._forward(http, route, resource, body, tail)
+        return connect_admission.with_warnings(response, warnings)
+
+    async def _forward(
+        self, http: ApiRequest, route: Route, resource: Resource, body: Body | None, tail: str
+    ) -> ApiResponse:
         query = f"?{http.raw_query}" if http.raw_query else ""
         if not tail and http.method in ("GET", "HEAD"):
             # Relative links in the answer lead to the server behind only if the path ends so.

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.authorization import access_reviews
-from podling.controlplane.apiserver.registry.registry import Call
+from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.rest.handlers.unstored import Answer
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.kube import kinds

@@ -4,6 +4,7 @@ The agent answers the client's upgrade, and this server passes bytes on. They ar
 so every protocol serves that client and node have in common: WebSocket or SPDY.
 """
 
+import re
 from collections.abc import Mapping
 from http import HTTPStatus
 from urllib.parse import parse_qs, quote, urlencode
@@ -14,7 +15,7 @@ from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.request.routes import is_true
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest.handlers import logs
+from podling.controlplane.apiserver.rest.handlers import connect_admission, logs
 from podling.controlplane.apiserver.rest.handlers.logs import NodeStreams
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.controlplane.apiserver.storage import encoded
@@ -23,6 +24,7 @@ from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 SUBRESOURCES = frozenset({"attach", "exec", "portforward"})
+_PORT = re.compile(r"[0-9]{1,5}")
 
 
 class RestStreams:
@@ -37,12 +39,16 @@ class RestStreams:
     async def open(self, request: ObjectRequest) -> ApiResponse:
         """Raises ApiError if nothing can be connected to."""
         http = request.http
+        query = parse_qs(http.raw_query, keep_blank_values=True)
+        fields = option_fields(request.route.subresource, query)
+        warnings = await connect_admission.admit(
+            self._registry, http, request.route, request.resource, fields
+        )
         if not http_upgrade.is_upgrade(http.headers):
             raise errors.BadRequest("Upgrade request required")
         pod = encoded.load(
             POD, await self._registry.get(request.stored, request.namespace, request.name)
         )
-        query = parse_qs(http.raw_query, keep_blank_values=True)
         target = node_target(request.route.subresource, pod, query)
         address = await logs.address_of(self._registry, self._node_resource, pod)
         headers = http_upgrade.passed(http.headers)
@@ -53,7 +59,7 @@ class RestStreams:
         if not upgrade.accepted:
             upgrade.connection.writer.close()
             raise logs.refusal(upgrade.status, upgrade.body)
-        return joined(upgrade)
+        return connect_admission.with_warnings(joined(upgrade), warnings)
 
 
 def joined(upgrade: Upgrade) -> ApiResponse:
@@ -65,13 +71,24 @@ def joined(upgrade: Upgrade) -> ApiResponse:
     return ApiResponse(HTTPStatus.SWITCHING_PROTOCOLS, headers=upgrade.headers, tunnel=tunnel)
 
 
+def option_fields(subresource: str, query: Mapping[str, list[str]]) -> Object:
+    """Return the fields of the PodExecOptions, PodAttachOptions or PodPortForwardOptions."""
+    if subresource == "portforward":
+        return {"ports": [int(port) for port in _ports(query) if _PORT.fullmatch(port)]}
+    return {
+        **{name: _flag(query, name, "false") for name in ("stdin", "tty")},
+        **{name: _flag(query, name, "true") for name in ("stdout", "stderr")},
+        "container": query.get("container", [""])[0],
+        "command": query.get("command") if subresource == "exec" else None,
+    }
+
+
 def node_target(subresource: str, pod: Object, query: Mapping[str, list[str]]) -> str:
     """Path and query at the node agent. Raises errors.BadRequest."""
     metadata = pod["metadata"]
     place = f"{quote(metadata['namespace'])}/{quote(metadata['name'])}"
     if subresource == "portforward":
-        ports = [port for value in query.get("ports", []) for port in value.split(",")]
-        return _path(f"/portForward/{place}", [("port", port) for port in ports])
+        return _path(f"/portForward/{place}", [("port", port) for port in _ports(query)])
     stdin, tty = _flag(query, "stdin", "false"), _flag(query, "tty", "false")
     stdout, stderr = _flag(query, "stdout", "true"), _flag(query, "stderr", "true") and not tty
     if not (stdin or stdout or stderr):
@@ -85,6 +102,10 @@ def node_target(subresource: str, pod: Object, query: Mapping[str, list[str]]) -
             raise errors.BadRequest("you must specify a command to execute")
         parameters += command
     return _path(f"/{subresource}/{place}/{quote(container)}", parameters)
+
+
+def _ports(query: Mapping[str, list[str]]) -> list[str]:
+    return [port for value in query.get("ports", []) for port in value.split(",")]
 
 
 def _path(path: str, parameters: list[tuple[str, str]]) -> str:

@@ -12,7 +12,8 @@ import orjson
 from msgspec import structs
 
 from podling.controlplane.apiserver.registry import object_meta, patching
-from podling.controlplane.apiserver.registry.registry import Call, Change, Registry
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import Change, Registry
 from podling.controlplane.apiserver.request import warning_headers
 from podling.controlplane.apiserver.request.messages import ApiResponse, json_response
 from podling.controlplane.apiserver.request.options import WriteOptions, delete_options

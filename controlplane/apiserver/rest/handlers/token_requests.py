@@ -1,11 +1,12 @@
 """TokenRequests (`serviceaccounts/NAME/token`) and TokenReviews: tokens given out and looked at."""
 
-from podling.controlplane.apiserver.admission.chain import CREATE, Admission
+from podling.controlplane.apiserver.admission.attributes import CREATE
 from podling.controlplane.apiserver.authentication.authenticators import Authenticators
 from podling.controlplane.apiserver.authentication.service_account_claims import BOUND_KINDS
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountTokens
 from podling.controlplane.apiserver.authorization.authz import Objects
-from podling.controlplane.apiserver.registry.registry import Call, Registry
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.controlplane.apiserver.storage import encoded
@@ -43,10 +44,7 @@ class TokenRequests:
             text = "this server has no key to sign tokens with (--service-account-signing-key-file)"
             raise errors.ApiError(text, code=501, reason="NotImplemented")
         namespace, name = request.namespace, request.name
-        admission = Admission(
-            CREATE, request.kind, namespace, name, body, None, call.user, "token",
-            call.options.dry_run,
-        )  # fmt: skip
+        admission = call.admission(CREATE, request.kind, namespace, name, body, None, "token")
         await self._registry.admit(admission)
         account = await self._get(request.kind, namespace, name)
         spec = body.setdefault("spec", {})

@@ -5,7 +5,7 @@ A kind with a handler is served and listed in discovery and OpenAPI; nothing els
 
 from collections.abc import Awaitable, Callable
 
-from podling.controlplane.apiserver.registry.registry import Call
+from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
 from podling.kube.objects.meta import Object

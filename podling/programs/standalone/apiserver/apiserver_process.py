@@ -13,7 +13,7 @@ from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
 from podling.cluster.certificates import CredentialsError
 from podling.cluster.flag_values import SettingsError
-from podling.controlplane.apiserver.admission.plugins.admission_plugins import PLUGINS
+from podling.controlplane.apiserver.admission.built_in import PLUGINS
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.api_server import (
     ApiServer,

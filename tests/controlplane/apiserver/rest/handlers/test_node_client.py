@@ -6,7 +6,7 @@ from aiohttp.test_utils import RawTestServer
 
 from podling.controlplane.apiserver.rest.handlers import node_client
 from podling.controlplane.apiserver.rest.handlers.logs import NodeAddress
-from podling.controlplane.apiserver.rest.handlers.node_client import KubeletLogs
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 
 
 async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_up(
@@ -20,7 +20,7 @@ async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_
         writer.close()
         gone.set()
 
-    logs = KubeletLogs(None)
+    logs = KubeletClient(None)
     await logs.start()
     try:
         async with await asyncio.start_server(silent, "127.0.0.1", 0) as server:
@@ -40,7 +40,7 @@ async def test_a_node_cannot_redirect_the_api_server() -> None:
             status=200 if request.path == "/secrets" else 307, headers={"Location": "/secrets"}
         )
 
-    logs = KubeletLogs(None)
+    logs = KubeletClient(None)
     await logs.start()
     try:
         async with (

@@ -1,6 +1,6 @@
 import pytest
 
-from podling.controlplane.apiserver.admission.plugins.escalation import EscalationCheck
+from podling.controlplane.apiserver.admission.rules.escalation import EscalationCheck
 from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow, allow_paths
 from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
 from podling.controlplane.apiserver.users import User

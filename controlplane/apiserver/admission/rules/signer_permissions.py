@@ -6,43 +6,31 @@ CertificateSubjectRestriction and ClusterTrustBundleAttest.
 """
 
 from podling.controlplane.apiserver import users
+from podling.controlplane.apiserver.admission.attributes import Admission
 from podling.controlplane.apiserver.authorization.authz import Attributes, Authorizer
 from podling.controlplane.apiserver.users import User
 from podling.kube import kinds
-from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 
 CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
-VERBS = {
-    (kinds.CERTIFICATE_SIGNING_REQUEST, "approval"): "approve",
-    (kinds.CERTIFICATE_SIGNING_REQUEST, "status"): "sign",
-    (kinds.POD_CERTIFICATE_REQUEST, "status"): "sign",
-    (kinds.CLUSTER_TRUST_BUNDLE, ""): "attest",
-}
-"""What is written -> what the writer must be allowed to do in the signer's name."""
 
 
-def refusal(
-    kind: Kind,
-    subresource: str,
-    user: User,
-    new: Object,
-    old: Object | None,
-    authorizer: Authorizer,
-) -> str:
-    """Why a write is refused; empty if it is not."""
-    verb = VERBS.get((kind, subresource))
+def check(admission: Admission, verb: str, authorizer: Authorizer) -> None:
+    """Raise errors.Forbidden unless the user has `verb` on the object's signer.
+
+    An update that changes neither spec nor status needs no permission.
+    """
+    new, old = admission.obj or {}, admission.old
     # A request belongs to the signer that it was made for, whatever the update says.
     signer = ((old or new).get("spec") or {}).get("signerName")
-    if not verb or not signer or (old is not None and _says_the_same(new, old)):
-        return ""
-    if _may(user, verb, signer, authorizer):
-        return ""
-    what = "for" if verb == "attest" else "requests with"
-    return f'user not permitted to {verb} {what} signerName "{signer}"'
+    if not signer or (old is not None and _is_unchanged(new, old)):
+        return
+    if not _may(admission.user, verb, signer, authorizer):
+        what = "for" if verb == "attest" else "requests with"
+        raise admission.forbidden(f'user not permitted to {verb} {what} signerName "{signer}"')
 
 
-def _says_the_same(new: Object, old: Object) -> bool:
+def _is_unchanged(new: Object, old: Object) -> bool:
     return all(new.get(part) == old.get(part) for part in ("spec", "status"))
 
 

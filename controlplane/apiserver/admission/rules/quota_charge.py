@@ -5,8 +5,8 @@ Source: `CheckRequest` of the admission plug-in ResourceQuota, whose texts these
 
 from collections.abc import Iterable, Sequence
 
-from podling.controlplane.apiserver.admission.chain import Admission
-from podling.kube.objects import errors, meta, resource_lists
+from podling.controlplane.apiserver.admission.attributes import Admission
+from podling.kube.objects import meta, resource_lists
 from podling.kube.objects.meta import Object
 from podling.kube.objects.resource_lists import ResourceList
 from podling.kube.quota.evaluator import Evaluator
@@ -28,7 +28,7 @@ def charge(
     ]
     for quota in concerned:
         if text := _unclear(quota, new, evaluator):
-            raise _forbidden(admission, text)
+            raise admission.forbidden(text)
     if not concerned:
         return []
     usage = evaluator.usage(new, now)
@@ -44,7 +44,7 @@ def charge(
         after = resource_lists.add(used, added)
         exceeded = [name for name in added if after[name] > hard[name]]
         if exceeded and admission.subresource != "status":
-            raise _forbidden(admission, _exceeded(quota, exceeded, (added, used, hard)))
+            raise admission.forbidden(_exceeded(quota, exceeded, (added, used, hard)))
         status = {**quota["status"], "used": resource_lists.dump(after)}
         charged.append({**quota, "status": status})
     return charged
@@ -70,7 +70,3 @@ def _exceeded(quota: Object, names: Iterable[str], amounts: Sequence[ResourceLis
 
 def _amounts(quota: Object, field: str) -> ResourceList:
     return resource_lists.parse((quota.get("status") or {}).get(field))
-
-
-def _forbidden(admission: Admission, message: str) -> errors.Forbidden:
-    return errors.Forbidden(kind=admission.kind, name=admission.name, message=message)

@@ -8,10 +8,9 @@ texts as kube-apiserver 1.37 sends them.
 from collections.abc import Iterator
 
 from podling.controlplane.apiserver import users
-from podling.controlplane.apiserver.admission.plugins.node_restriction import (
-    CREATE,
+from podling.controlplane.apiserver.admission.attributes import CREATE, Admission
+from podling.controlplane.apiserver.admission.rules.node_writes import (
     Refused,
-    Write,
     find,
     forbidden,
     node_of,
@@ -21,7 +20,7 @@ from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import MIRROR, Object
 
 
-def check(write: Write, objects: Objects, authorizer: Authorizer) -> None:
+def check(write: Admission, objects: Objects, authorizer: Authorizer) -> None:
     """Look at a TokenRequest or PodCertificateRequest as the client sent it, before defaults.
 
     Raises errors.Forbidden; errors.NotFound or errors.Conflict where the request may be right and
@@ -40,7 +39,7 @@ def check(write: Write, objects: Objects, authorizer: Authorizer) -> None:
         raise forbidden(write, str(refusal)) from None
 
 
-def _token(node: str, write: Write, objects: Objects, authorizer: Authorizer) -> None:
+def _token(node: str, write: Admission, objects: Objects, authorizer: Authorizer) -> None:
     spec = (write.obj or {}).get("spec") or {}
     ref = spec.get("boundObjectRef") or {}
     if (ref.get("apiVersion"), ref.get("kind")) != ("v1", "Pod") or not ref.get("name"):
@@ -91,7 +90,7 @@ def _csi_driver(pod: Object, volume: Object, objects: Objects) -> Object | None:
     return objects.get("csidrivers.storage.k8s.io", "", csi["driver"]) if csi else None
 
 
-def _certificate(node: str, write: Write, objects: Objects, authorizer: Authorizer) -> None:
+def _certificate(node: str, write: Admission, objects: Objects, authorizer: Authorizer) -> None:
     spec = (write.obj or {}).get("spec") or {}
     if spec.get("nodeName") != node:
         raise Refused(
@@ -141,7 +140,7 @@ def _signers(pod: Object) -> Iterator[str]:
             yield (source.get("podCertificate") or {}).get("signerName") or ""
 
 
-def _allowed(write: Write, authorizer: Authorizer, what: str, resource: str, name: str) -> bool:
+def _allowed(write: Admission, authorizer: Authorizer, what: str, resource: str, name: str) -> bool:
     """Whether RBAC allows nodes to request audiences that their pods do not declare."""
     attributes = Attributes(
         write.user,

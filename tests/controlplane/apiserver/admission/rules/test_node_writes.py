@@ -8,11 +8,11 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from podling.controlplane.apiserver.admission.chain import Admission
-from podling.controlplane.apiserver.admission.plugins import node_restriction
+from podling.controlplane.apiserver.admission.attributes import Admission
+from podling.controlplane.apiserver.admission.rules import node_writes
 from podling.kube.objects import errors
 from podling.kube.objects.meta import MIRROR, Object
-from tests.controlplane.apiserver.admission.plugins.writes import Existing, named, write
+from tests.controlplane.apiserver.admission.rules.writes import Existing, named, write
 from tests.controlplane.apiserver.authorization.attributes import user
 
 OWNER = {
@@ -76,7 +76,7 @@ CSR = "certificatesigningrequests.certificates.k8s.io"
     ],
 )
 def test_a_node_writes_what_is_its_own(admission: Admission) -> None:
-    node_restriction.check(admission, EXISTING)
+    node_writes.check(admission, EXISTING)
 
 
 @pytest.mark.parametrize(
@@ -220,10 +220,10 @@ def test_a_node_writes_what_is_its_own(admission: Admission) -> None:
 )
 def test_a_node_writes_nothing_else(admission: Admission, message: str) -> None:
     with pytest.raises(errors.Forbidden) as caught:
-        node_restriction.check(admission, EXISTING)
+        node_writes.check(admission, EXISTING)
     assert message in caught.value.message
 
 
 def test_a_pod_that_is_gone_is_not_found() -> None:
     with pytest.raises(errors.NotFound):
-        node_restriction.check(write("DELETE pods web/gone"), EXISTING)
+        node_writes.check(write("DELETE pods web/gone"), EXISTING)

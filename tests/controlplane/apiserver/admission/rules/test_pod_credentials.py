@@ -2,12 +2,12 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.apiserver.admission.plugins import pod_credentials
+from podling.controlplane.apiserver.admission.rules import pod_credentials
 from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
 from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
 from podling.kube.objects import errors
 from podling.kube.objects.meta import MIRROR, Object
-from tests.controlplane.apiserver.admission.plugins.writes import Existing, named, write
+from tests.controlplane.apiserver.admission.rules.writes import Existing, named, write
 from tests.controlplane.apiserver.authorization.rbac_objects import binding, role
 
 SIGNER = "example.com/signer"

@@ -32,7 +32,7 @@ _EVERYTHING = (
     PolicyRule((ALL,), api_groups=(ALL,), resources=(ALL,)),
     PolicyRule((ALL,), non_resource_urls=(ALL,)),
 )
-_COLLECTED = ("ownerReferences", "finalizers", "managedFields", "selfLink")
+_GC_FIELDS = ("ownerReferences", "finalizers", "managedFields", "selfLink")
 """What of the metadata may change so that garbage collection can remove an object."""
 
 
@@ -47,7 +47,7 @@ class EscalationCheck:
         """Of a Role or ClusterRole."""
         if users.MASTERS in user.groups or self._may_escalate(user, role, old):
             return
-        if old is not None and _lets_go_only(role, old):
+        if old is not None and _only_changes_gc_fields(role, old):
             return
         self._check_rules(user, role, policy_rules.rules_of(role))
         if _aggregates(role) or (old is not None and _aggregates(old)):
@@ -60,7 +60,9 @@ class EscalationCheck:
 
     def check_binding(self, user: User, binding: Object, old: Object | None) -> None:
         """Of a RoleBinding or ClusterRoleBinding. Raises errors.NotFound if its role is missing."""
-        if users.MASTERS in user.groups or (old is not None and _lets_go_only(binding, old)):
+        if users.MASTERS in user.groups or (
+            old is not None and _only_changes_gc_fields(binding, old)
+        ):
             return
         ref = RoleRef.of(binding)
         if self._may_bind(user, ref, meta.namespace(binding)):
@@ -124,11 +126,11 @@ def _aggregates(role: Object) -> bool:
     return bool((role.get("aggregationRule") or {}).get("clusterRoleSelectors"))
 
 
-def _lets_go_only(new: Object, old: Object) -> bool:
+def _only_changes_gc_fields(new: Object, old: Object) -> bool:
     """Whether the update changes nothing but what holds the object back from its deletion."""
-    return _without_collected(new) == _without_collected(old)
+    return _without_gc_fields(new) == _without_gc_fields(old)
 
 
-def _without_collected(obj: Object) -> Object:
-    metadata = {name: value for name, value in meta.metadata(obj).items() if name not in _COLLECTED}
+def _without_gc_fields(obj: Object) -> Object:
+    metadata = {name: value for name, value in meta.metadata(obj).items() if name not in _GC_FIELDS}
     return {**obj, "metadata": metadata}

@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from podling.controlplane.apiserver.admission.chain import Admission
+from podling.controlplane.apiserver.admission.attributes import Admission
 from podling.controlplane.apiserver.authorization.authz import kind_of
+from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.users import User
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -40,6 +41,5 @@ def write(
     whole, _, group = what.partition(".")
     resource, _, subresource = whole.partition("/")
     namespace, _, name = place.rpartition("/")
-    return Admission(
-        operation, kind_of(group, resource), namespace, name, obj, old, who, subresource
-    )
+    kind = kind_of(group, resource)
+    return Call(who, 0.0).admission(operation, kind, namespace, name, obj, old, subresource)

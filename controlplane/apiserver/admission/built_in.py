@@ -1,0 +1,133 @@
+"""The admission plugins, in the order of kube-apiserver's `AllOrderedPlugins`.
+
+ResourceQuota is last, as upstream. It has no row, because it does not run in the chain: it writes
+the object and its quota usage in one transaction.
+"""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from random import Random
+
+from podling.aiokit.clock import WallClock
+from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.admission.chain import AdmissionChain, AdmissionPlugin
+from podling.controlplane.apiserver.admission.listers import Existing
+from podling.controlplane.apiserver.admission.plugins.certificate_approval import (
+    CertificateApproval,
+)
+from podling.controlplane.apiserver.admission.plugins.certificate_signing import CertificateSigning
+from podling.controlplane.apiserver.admission.plugins.certificate_subject_restriction import (
+    CertificateSubjectRestriction,
+)
+from podling.controlplane.apiserver.admission.plugins.cluster_trust_bundle_attest import (
+    ClusterTrustBundleAttest,
+)
+from podling.controlplane.apiserver.admission.plugins.default_ingress_class import (
+    DefaultIngressClass,
+)
+from podling.controlplane.apiserver.admission.plugins.default_storage_class import (
+    DefaultStorageClass,
+)
+from podling.controlplane.apiserver.admission.plugins.default_toleration_seconds import (
+    DefaultTolerationSeconds,
+)
+from podling.controlplane.apiserver.admission.plugins.device_admin_access import DeviceAdminAccess
+from podling.controlplane.apiserver.admission.plugins.escalation_prevention import (
+    EscalationPrevention,
+)
+from podling.controlplane.apiserver.admission.plugins.limit_ranger import LimitRanger
+from podling.controlplane.apiserver.admission.plugins.namespace_lifecycle import NamespaceLifecycle
+from podling.controlplane.apiserver.admission.plugins.node_restriction import NodeRestriction
+from podling.controlplane.apiserver.admission.plugins.persistent_volume_claim_resize import (
+    PersistentVolumeClaimResize,
+)
+from podling.controlplane.apiserver.admission.plugins.pod_resize_validator import PodResizeValidator
+from podling.controlplane.apiserver.admission.plugins.pod_topology_labels import PodTopologyLabels
+from podling.controlplane.apiserver.admission.plugins.priority import Priority
+from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
+from podling.controlplane.apiserver.admission.plugins.runtime_class import RuntimeClass
+from podling.controlplane.apiserver.admission.plugins.service_account import ServiceAccount
+from podling.controlplane.apiserver.admission.plugins.storage_object_in_use_protection import (
+    StorageObjectInUseProtection,
+)
+from podling.controlplane.apiserver.resources.catalogue import Catalogue
+from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
+from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+
+
+@dataclass(frozen=True, slots=True)
+class PluginDependencies:
+    """The parts and settings of the API server that plugins are built from."""
+
+    cache: WatchCache
+    storage: Storage
+    catalogue: Catalogue
+    access: AccessControl
+    clock: WallClock
+    rng: Random
+    not_ready_seconds: int
+    unreachable_seconds: int
+
+    def existing(self, kind: Kind) -> Existing:
+        return Existing(self.cache, self.storage, self.catalogue.of(kind))
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """The name of a plugin, and how to build it."""
+
+    name: str
+    build: Callable[[PluginDependencies], AdmissionPlugin]
+    required: bool = False
+    """True if the plugin cannot be disabled."""
+
+
+ORDERED_PLUGINS = (
+    Row("NamespaceLifecycle", lambda d: NamespaceLifecycle(d.existing(kinds.NAMESPACE))),
+    Row("LimitRanger", lambda d: LimitRanger(d.existing(kinds.LIMIT_RANGE))),
+    Row("ServiceAccount", lambda d: ServiceAccount(d.existing(kinds.SERVICE_ACCOUNT), d.rng)),
+    Row(
+        "NodeRestriction", lambda d: NodeRestriction(d.access, CachedObjects(d.cache, d.catalogue))
+    ),
+    Row("Priority", lambda d: Priority(d.existing(kinds.PRIORITY_CLASS))),
+    Row(
+        "DefaultTolerationSeconds",
+        lambda d: DefaultTolerationSeconds(d.not_ready_seconds, d.unreachable_seconds),
+    ),
+    Row("DefaultStorageClass", lambda d: DefaultStorageClass(d.existing(kinds.STORAGE_CLASS))),
+    Row("StorageObjectInUseProtection", lambda _: StorageObjectInUseProtection()),
+    Row(
+        "PersistentVolumeClaimResize",
+        lambda d: PersistentVolumeClaimResize(d.existing(kinds.STORAGE_CLASS)),
+    ),
+    Row("RuntimeClass", lambda d: RuntimeClass(d.existing(kinds.RUNTIME_CLASS))),
+    Row("CertificateApproval", lambda d: CertificateApproval(d.access), required=True),
+    Row("CertificateSigning", lambda d: CertificateSigning(d.access), required=True),
+    Row("ClusterTrustBundleAttest", lambda d: ClusterTrustBundleAttest(d.access), required=True),
+    Row("CertificateSubjectRestriction", lambda _: CertificateSubjectRestriction(), required=True),
+    Row("DefaultIngressClass", lambda d: DefaultIngressClass(d.existing(kinds.INGRESS_CLASS))),
+    Row("PodTopologyLabels", lambda d: PodTopologyLabels(d.existing(kinds.NODE))),
+    Row("PodResizeValidator", lambda d: PodResizeValidator(d.existing(kinds.NODE))),
+    # Upstream makes these two checks outside of admission.
+    Row("EscalationPrevention", lambda d: EscalationPrevention(d.access), required=True),
+    Row(
+        "DeviceAdminAccess", lambda d: DeviceAdminAccess(d.existing(kinds.NAMESPACE)), required=True
+    ),
+)
+QUOTA = "ResourceQuota"
+PLUGINS = frozenset({QUOTA, *(row.name for row in ORDERED_PLUGINS if not row.required)})
+"""The names that --disable-admission-plugins accepts."""
+
+
+def chain(dependencies: PluginDependencies, disabled: Collection[str]) -> AdmissionChain:
+    rows = [row for row in ORDERED_PLUGINS if row.required or row.name not in disabled]
+    return AdmissionChain([row.build(dependencies) for row in rows])
+
+
+def quota(dependencies: PluginDependencies, disabled: Collection[str]) -> ResourceQuota:
+    quotas = dependencies.catalogue.of(kinds.RESOURCE_QUOTA)
+    cache, storage, clock = dependencies.cache, dependencies.storage, dependencies.clock
+    return ResourceQuota(cache, storage, quotas, clock, enabled=QUOTA not in disabled)

@@ -1,0 +1,147 @@
+"""Builds the REST handlers from the parts of an API server."""
+
+from dataclasses import dataclass
+from functools import partial
+
+from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
+from podling.controlplane.apiserver.authentication.config import (
+    Authentication,
+)
+from podling.controlplane.apiserver.discovery.discovery import Discovery
+from podling.controlplane.apiserver.discovery.issuer import KEYS, IssuerDocuments
+from podling.controlplane.apiserver.discovery.openapi import OpenApi
+from podling.controlplane.apiserver.metrics import ApiMetrics
+from podling.controlplane.apiserver.readiness import Readiness
+from podling.controlplane.apiserver.registry.registry import Registry
+from podling.controlplane.apiserver.resources.built_in import BINDING, unstored
+from podling.controlplane.apiserver.resources.catalogue import Catalogue
+from podling.controlplane.apiserver.resources.measured import MEASURED
+from podling.controlplane.apiserver.rest.documents import RestDocuments
+from podling.controlplane.apiserver.rest.handlers.component_statuses import ComponentStatuses
+from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
+from podling.controlplane.apiserver.rest.handlers.logs import RestLogs
+from podling.controlplane.apiserver.rest.handlers.own_usage import OwnUsage
+from podling.controlplane.apiserver.rest.handlers.proxy import RestProxy
+from podling.controlplane.apiserver.rest.handlers.resource_metrics import ResourceMetrics
+from podling.controlplane.apiserver.rest.handlers.reviews import Reviews
+from podling.controlplane.apiserver.rest.handlers.streams import RestStreams
+from podling.controlplane.apiserver.rest.handlers.subresources import RestSubresources
+from podling.controlplane.apiserver.rest.handlers.token_requests import TokenRequests, TokenReviews
+from podling.controlplane.apiserver.rest.handlers.unstored import Handler, creation
+from podling.controlplane.apiserver.rest.in_flight import InFlight
+from podling.controlplane.apiserver.rest.objects import RestObjects
+from podling.controlplane.apiserver.rest.paths import RestPaths
+from podling.controlplane.apiserver.rest.request_handler import RequestHandler
+from podling.controlplane.apiserver.rest.responses import Responses
+from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
+from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
+from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
+from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
+from podling.kube import schema_descriptions
+from podling.kube.kinds import (
+    COMPONENT_STATUS,
+    LEASE,
+    NODE,
+    POD,
+    TOKEN_REVIEW,
+    Kind,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class RestAssembly:
+    """The parts that the REST handlers use. `handler` connects them."""
+
+    config: ApiCoreConfig
+    dependencies: ApiCoreDependencies
+    catalogue: Catalogue
+    cache: WatchCache
+    cached: CachedObjects
+    lists: ObjectLists
+    watches: WatchStreams
+    registry: Registry
+    access: AccessControl
+    authentication: Authentication
+    in_flight: InFlight
+    metrics: ApiMetrics
+    readiness: Readiness
+
+    def handler(self) -> RequestHandler:
+        dependencies = self.dependencies
+        objects = RestObjects(
+            self.registry,
+            self.lists,
+            self.watches,
+            dependencies.clock,
+            self.dependencies.heavy,
+            self.access,
+        )
+        documents = RestDocuments(
+            Discovery(self.catalogue),
+            OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load),
+            self._issuer_documents(),
+            self.dependencies.heavy,
+            self.lists.refresh,
+        )
+        paths = RestPaths(
+            documents,
+            self.readiness,
+            self._metrics_text,
+            dependencies.store,
+            self.config.podling_version,
+        )
+        subresources = self._subresources(objects)
+        answers = {
+            **Reviews(self.access).answers,
+            TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
+        }
+        components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
+        shown = self.config.components
+        own = OwnUsage(shown.replica, dependencies.clock) if shown else None
+        usage = ResourceMetrics(self.lists, self.catalogue, dependencies.nodes, own)
+        handlers: dict[Kind, Handler] = {
+            BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
+            COMPONENT_STATUS: components.handle,
+            **{kind: creation(objects, answer) for kind, answer in answers.items()},
+            **dict.fromkeys(MEASURED, usage.handle),
+        }
+        self.catalogue.replace((), unstored(handlers))
+        return RequestHandler(
+            self.catalogue,
+            self.access,
+            self.in_flight,
+            objects,
+            subresources,
+            handlers,
+            paths,
+            Responses(self.dependencies.heavy, dependencies.ids, self.metrics.observe),
+        )
+
+    def _subresources(self, objects: RestObjects) -> RestSubresources:
+        registry, catalogue, rng = self.registry, self.catalogue, self.dependencies.rng
+        nodes, node_kind = self.dependencies.nodes, catalogue.of(NODE)
+        return RestSubresources(
+            registry,
+            objects,
+            RestLogs(registry, nodes, node_kind),
+            RestStreams(registry, nodes, node_kind),
+            RestProxy(registry, self.lists, catalogue, nodes, rng, self.dependencies.heavy),
+            TokenRequests(registry, self.cached, catalogue, self.authentication.tokens),
+            Evictions(registry, self.lists, catalogue),
+        )
+
+    def _metrics_text(self) -> bytes:
+        self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)
+        self.metrics.in_flight.labels("mutating").set(self.in_flight.writes)
+        self.metrics.watches.labels("WATCH").set(self.cache.watch_count())
+        self.metrics.cache_revision.set(self.cache.revision)
+        return self.metrics.text()
+
+    def _issuer_documents(self) -> IssuerDocuments | None:
+        config, tokens = self.config.authentication.service_accounts, self.authentication.tokens
+        if config is None or tokens is None:
+            return None
+        keys, own = tokens.keys, f"https://{self.config.advertised}{KEYS}"
+        jwks_uri = config.jwks_uri or own
+        return IssuerDocuments(config.issuers[0], jwks_uri, keys.algorithms, keys.key_set())
