@@ -6,6 +6,7 @@ from pathlib import Path
 
 import grpc.aio
 
+from podling.aiokit import clock_jumps
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
@@ -57,8 +58,10 @@ class KubeletConfig:
     CIDR: pods are worked on before the node is Ready. Needs `addresses`."""
     cgroup_parent: str = ""
     """Below which the runtime is to put all pods; empty: where it likes."""
-    hollow: bool = False
-    """For a simulated runtime: no volumes, no logs, no node API, and probes that succeed."""
+    register_ready: bool = False
+    """Register the Node as Ready at once, which saves a write where startup cannot fail."""
+    clock_check_interval: float = clock_jumps.INTERVAL
+    """Seconds between checks for a jump of the wall clock."""
     capacity: Mapping[str, str] = field(default_factory=dict)
     """Amounts that replace those of the machine, such as `cpu: "4"`."""
     hidden_directory: Path | None = None

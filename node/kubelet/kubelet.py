@@ -31,29 +31,21 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers import service_environment
-from podling.node.kubelet.containers.node_facts import NodeFacts
 from podling.node.kubelet.containers.pod_dns import DNS_PORT, DnsDefaults
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
-from podling.node.kubelet.eviction.eviction_manager import EvictionManager
-from podling.node.kubelet.hollow import HollowLogDirectory, HollowProber
-from podling.node.kubelet.housekeeping.image_gc import ImageCollector
-from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.container_logs import ContainerLogs
-from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
+from podling.node.kubelet.parts import REAL_PARTS, KubeletParts
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
 from podling.node.kubelet.pods.interruptions import Interruptions
 from podling.node.kubelet.pods.node_halt import NodeHalt
-from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.pods.pod_workers import PodWorkers
 from podling.node.kubelet.pods.static_pods import ManifestDirectory, MirrorPods
 from podling.node.kubelet.pods.status_manager import StatusManager
-from podling.node.kubelet.pods.user_namespaces import UserNamespaces
-from podling.node.kubelet.probes.prober import Prober
 from podling.node.kubelet.registration import machine, node_object
 from podling.node.kubelet.registration.node_lease import NodeLease
 from podling.node.kubelet.registration.node_object import READY, NodeReport, Readiness
@@ -100,14 +92,14 @@ class Kubelet:
         rng: Random,
         on_death: OnDeath | None = None,
         metrics: CollectorRegistry | None = None,
-        mounted: Client | None = None,
+        parts: KubeletParts = REAL_PARTS,
     ) -> None:
         """`client` authenticates as `system:node:NAME`; the caller starts `informers`.
 
-        `mounted` is as `client`, and may have any number of watches open: for what pods mount.
         `metrics` is the process's registry: it is added to, and served on the node API.
         """
         self._config = config
+        self._parts = parts
         self._client = client
         self._clock = clock
         self._rng = rng
@@ -116,9 +108,7 @@ class Kubelet:
         # What a new Node lacks longest; said when it is registered, so that it is written once.
         self._readiness = Readiness(False, "KubeletNotReady", NO_POD_CIDR)
         capacity = node_object.capacity(self._machine, config.max_pods, config.capacity)
-        self._facts = NodeFacts(
-            host_ips=config.addresses, allocatable=capacity, hollow=config.hollow
-        )
+        self._facts = parts.facts(host_ips=config.addresses, allocatable=capacity)
         self._runtime_version = ""
         self._services = informers.informer(kinds.SERVICE)
         self._services.add_index(BY_NAMESPACE, _by_namespace)
@@ -132,7 +122,8 @@ class Kubelet:
             client, "kubelet", clock, host=config.node_name, delay=config.event_delay
         )
         self._status = StatusManager(client, rng)
-        self._prober = (HollowProber if config.hollow else Prober)(self._runtime)
+        self._prober = parts.prober(self._runtime)
+        mounted = parts.watch_client
         turns = OwnConnections(rng) if mounted else SharedConnections(WATCHES)
         self._objects = ObjectSource(mounted or client, rng, turns)
         self._bound = informers.informer(
@@ -145,14 +136,13 @@ class Kubelet:
         self._api = self._node_api(metrics)
         self._node = self._node_status()
         self._lease = self._node_lease()
-        self._images = ImageCollector(config.image_gc, self._runtime, self._cache)
-        self._evictions = EvictionManager(
+        self._images = parts.image_collector(config.image_gc, self._runtime, self._cache)
+        self._evictions = parts.eviction_manager(
             config, self._pods, self._stats, self._images, self._recorder
         )
         self.shutdown = NodeShutdown(config.shutdown, self._pods, settings, self._node.changed)
         self.halt = NodeHalt(self._pods, settings)
-        # A process may hold thousands of hollow nodes.
-        period = config.lease_renew_interval if config.hollow else clock_jumps.INTERVAL
+        period = config.clock_check_interval
         self._jumps = clock_jumps.ClockJumps(clock, self._pods.clock_jumped, period)
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
@@ -178,14 +168,15 @@ class Kubelet:
         await self._events.start()
         await self._recorder.start()
         await self._status.start()
-        if self._config.hollow and self._config.pod_cidr:
-            self._readiness = READY  # nothing is left that could fail, so one write is enough
+        if self._config.register_ready:
+            self._readiness = READY
         await self._node.start()
         self._tasks.spawn(self._become_ready(), name="become-ready")
-        if not self._config.hollow:
-            logs = LogRotation(self._config.log_rotation, self._runtime, self._cache, self._clock)
-            self._tasks.spawn(logs.run(), name="log-rotation")
-            self._tasks.spawn(self._images.run(self._warn), name="image-gc")
+        logs = self._parts.log_rotation(
+            self._config.log_rotation, self._runtime, self._cache, self._clock
+        )
+        self._tasks.spawn(logs.run(), name="log-rotation")
+        self._tasks.spawn(self._images.run(self._warn), name="image-gc")
 
     async def stop(self) -> None:
         await self._tasks.close()
@@ -215,8 +206,7 @@ class Kubelet:
         await self._bring_network_up()
         await self._services.wait_synced()
         await self._pods.start()
-        if not self._config.hollow:
-            self._tasks.spawn(self._evictions.run(self._node.changed), name="evictions")
+        self._tasks.spawn(self._evictions.run(self._node.changed), name="evictions")
         await self._check_runtime()
         self._report_weak_isolation()
         self.ready.set()
@@ -257,11 +247,11 @@ class Kubelet:
             trouble = str(error)
         message = f"the container runtime does not work: {trouble}" if trouble else ""
         if trouble and self._readiness.message != message:
-            self._not_ready(message)
+            self._mark_not_ready(message)
         elif not trouble and self._readiness is not READY:
-            self._is_ready()
+            self._mark_ready()
 
-    def _is_ready(self) -> None:
+    def _mark_ready(self) -> None:
         log.info("node %s is ready", self._config.node_name)
         self._readiness = READY
         self._node.changed()
@@ -269,7 +259,7 @@ class Kubelet:
     def _report_weak_isolation(self) -> None:
         """Podling's runtime hides the cluster's folder and uses cgroups, or says why it cannot."""
         node = self._own_node.get(self._config.node_name)
-        if node is not None and not (self._facts.mounts_files or self._config.hollow):
+        if node is not None and self._facts.capabilities.get("mount_namespace") == "none":
             why = self._facts.capabilities.get("mount_namespace_reason", "")
             self._recorder.event(node, "Warning", "ClusterFolderNotHidden", f"{NOT_HIDDEN}: {why}")
         if node is not None and (why := self._facts.capabilities.get("cgroup_reason")):
@@ -311,22 +301,21 @@ class Kubelet:
             conditions = await self._runtime.conditions()
             network = conditions.network_ready or self._config.external_network
             if not (conditions.ready and network):
-                self._not_ready(conditions.message or "the container runtime is not ready")
+                self._mark_not_ready(conditions.message or "the container runtime is not ready")
                 return False
             self._facts.capabilities = conditions.capabilities
-            if not self._config.hollow:
-                await self._api.start(self._facts.host_ips[0])
+            await self._api.start(self._facts.host_ips[0])
         except RuntimeCallError as error:
-            self._not_ready(f"the container runtime refused {error.call}: {error}")
+            self._mark_not_ready(f"the container runtime refused {error.call}: {error}")
             return False
         except OSError as error:
             where = f"{self._facts.host_ips[0]}:{self._config.port}"
-            self._not_ready(f"the node API cannot listen on {where}: {error}")
+            self._mark_not_ready(f"the node API cannot listen on {where}: {error}")
             await self._api.stop()
             return False
         return True
 
-    def _not_ready(self, message: str) -> None:
+    def _mark_not_ready(self, message: str) -> None:
         log.info("node %s is not ready: %s", self._config.node_name, message)
         self._readiness = Readiness(False, "KubeletNotReady", message)
         self._node.changed()
@@ -364,7 +353,7 @@ class Kubelet:
 
     def _worker_settings(self) -> WorkerSettings:
         token_requests = asyncio.Semaphore(REQUESTS)
-        tools = NodeTools(
+        tools = self._parts.tools(
             runtime=self._runtime,
             events=self._events,
             prober=self._prober,
@@ -385,7 +374,7 @@ class Kubelet:
             certificates=lambda: PodCertificates(
                 self._client, self._clock, self._rng, self._config.node_name
             ),
-            user_namespaces=UserNamespaces(self._config.root_directory),
+            user_namespaces=self._parts.user_namespaces(self._config.root_directory),
             admissions=Admissions(
                 self._client, self._own_node, self._config.node_name, self._config.unsafe_sysctls
             ),
@@ -394,9 +383,7 @@ class Kubelet:
             recorder=self._recorder,
             facts=self._facts,
             clock=self._clock,
-            logs=(HollowLogDirectory if self._config.hollow else LogDirectory)(
-                self._config.log_directory
-            ),
+            logs=self._parts.log_directory(self._config.log_directory),
         )
         return WorkerSettings(
             tools,
@@ -449,7 +436,9 @@ class Kubelet:
         )
         streams = StreamHandlers(StreamRequests(self._pods.pod, self._cache, self._runtime))
         tokens = TokenAccess(self._client, self._config.node_name)
-        return NodeApi(config, self._logs, streams, self._pods.pods, self._stats, tokens, metrics)
+        return self._parts.node_api(
+            config, self._logs, streams, self._pods.pods, self._stats, tokens, metrics
+        )
 
 
 def _by_namespace(service: Object) -> list[str]:

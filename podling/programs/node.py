@@ -26,6 +26,7 @@ from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.logs import log_directory
+from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.kubelet.shutdown.power_signal import PowerSignal
 from podling.node.network.pod_network import PodNetwork
@@ -74,6 +75,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, cluster, node, network.pods)
+    watches = SharedWatches(transport, channel, user_agent=agent, request_timeout=timeout)
     kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines),
         client,
@@ -82,7 +84,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         rng,
         stop.fail,
         metrics,
-        SharedWatches(transport, channel, user_agent=agent, request_timeout=timeout),
+        KubeletParts(watch_client=watches),
     )
     parts: list[Component] = [
         LoopLag(metrics),

@@ -24,6 +24,7 @@ from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.hollow import HOLLOW_PARTS
 from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.runtime import Context, MemoryRuntime
 
@@ -56,7 +57,8 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
     for number, name in enumerate(config.names, 1):
         yield KubeletConfig(
             node_name=name,
-            hollow=True,
+            register_ready=True,
+            clock_check_interval=interval,  # A process may hold thousands of hollow nodes.
             runtime_socket=str(NOWHERE),
             root_directory=NOWHERE,
             log_directory=NOWHERE,
@@ -161,6 +163,7 @@ class HollowNodes:
                 self._clock,
                 self._rng,
                 self._on_death,
+                parts=HOLLOW_PARTS,
             )
             self.runtimes[config.node_name] = runtime
             self._kubelets.append(kubelet)

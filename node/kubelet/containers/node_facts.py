@@ -22,8 +22,6 @@ class NodeFacts:
     pod_pids_limit: int = 0
     capabilities: Object = field(default_factory=dict)
     """What the runtime can do for a pod."""
-    hollow: bool = False
-    """The runtime is simulated: nothing is to be made on the machine for a pod."""
     runtime_handlers: list[Object] = field(default_factory=list)
     """As in a Node's status."""
     cgroup_parent: str = ""
@@ -54,7 +52,7 @@ class NodeFacts:
 
         Podling's runtime reports it where it cannot; other runtimes always can.
         """
-        return not self.hollow and self.capabilities.get("mount_namespace") != "none"
+        return self.capabilities.get("mount_namespace") != "none"
 
 
 class Recorder(Protocol):

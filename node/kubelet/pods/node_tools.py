@@ -1,7 +1,7 @@
 """What the actions for all pods of a node share."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from podling.aiokit.clock import WallClock
@@ -10,9 +10,13 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
     container_config,
     linux_resources,
+    pod_dns,
+    references,
+    unsupported_fields,
 )
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.node_facts import NodeFacts, Recorder
+from podling.node.kubelet.containers.references import Reference
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
 from podling.node.kubelet.logs.log_directory import LogDirectory
@@ -33,6 +37,15 @@ log = logging.getLogger(__name__)
 
 NORMAL = "Normal"
 WARNING = "Warning"
+NO_RESOLVER = (
+    "this node cannot give the pod a /etc/resolv.conf that leads to cluster DNS, so names are "
+    "looked up as on the host; the variables NAME_SERVICE_HOST and NAME_SERVICE_PORT lead to "
+    "services"
+)
+NO_TOKEN = (
+    "this node cannot mount files at /var/run/secrets/kubernetes.io/serviceaccount, so programs in "
+    "the pod find no token for the API server"
+)
 
 
 class ActionFailedError(Exception):
@@ -81,16 +94,35 @@ class NodeTools:
         config = container_config.sandbox(pod, attempt, logs, self.facts.dns)
         config.linux.resources.CopyFrom(linux_resources.of_sandbox(pod, self.facts))
         config.linux.cgroup_parent = self.facts.cgroup_parent
-        if not self.facts.hollow:
-            self.user_namespaces.apply_to_sandbox(pod, config)
+        self.user_namespaces.apply_to_sandbox(pod, config)
         return config
 
     def mountable(self, pod: Object, handler: str = "") -> Object:
         """The pod without what it got unasked, where the node cannot give it."""
-        if self.facts.hollow:
-            return pod_spec.without_volumes(pod)
         mounts = self.facts.mounts_files_at(handler)
         return pod if mounts else pod_spec.without_api_access(pod)
+
+    def volume_references(self, pod: Object) -> Iterable[Reference]:
+        """Return the API objects that the pod's volumes project, which the kubelet must watch."""
+        return references.of_volumes(pod)
+
+    def refresh_dns(self) -> None:
+        self.reread_dns()
+
+    def report_limitations(self, pod: Object, handler: str) -> None:
+        """Record Events about the features that this node cannot provide to the pod."""
+        facts = self.facts
+        if fields := unsupported_fields.ignored(pod, facts.lacking(handler)):
+            self.event(
+                pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
+            )
+        resolves = facts.mounts_files_at(handler) and facts.dns.nameable
+        missing = [NO_RESOLVER] if pod_dns.wants_cluster_dns(pod) and not resolves else []
+        if self.mountable(pod, handler) is not pod:
+            message = "; ".join([NO_TOKEN, *missing])
+            self.event(pod, NORMAL, "ServiceAccountNotMounted", message)
+        elif missing:
+            self.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
 
     def pod_facts(self, pod_ips: tuple[str, ...]) -> PodFacts:
         facts = self.facts

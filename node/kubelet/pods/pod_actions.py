@@ -7,17 +7,13 @@ which has the reason for the state `waiting`. A container is started by `contain
 import asyncio
 import contextlib
 from collections.abc import Sequence
-from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.containers import pod_dns, unsupported_fields
 from podling.node.kubelet.containers.pod_dns import HostnameError
-from podling.node.kubelet.containers.references import MissingReferenceError, VolumeError
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.admission import Rejection
@@ -25,21 +21,9 @@ from podling.node.kubelet.planning.pod_plan import Kill
 from podling.node.kubelet.planning.pod_view import Waiting
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.probes.prober import Target
-from podling.node.kubelet.volumes.object_source import PodObjects
-from podling.node.kubelet.volumes.pod_certificates import PodCertificates
-from podling.node.kubelet.volumes.pod_tokens import PodTokens
 
 HOOK_MARGIN = 2.0
 """Seconds that are left for SIGTERM when a hook or other containers used up the grace period."""
-NO_RESOLVER = (
-    "this node cannot give the pod a /etc/resolv.conf that leads to cluster DNS, so names are "
-    "looked up as on the host; the variables NAME_SERVICE_HOST and NAME_SERVICE_PORT lead to "
-    "services"
-)
-NO_TOKEN = (
-    "this node cannot mount files at /var/run/secrets/kubernetes.io/serviceaccount, so programs in "
-    "the pod find no token for the API server"
-)
 
 
 class PodActions:
@@ -59,41 +43,16 @@ class PodActions:
             self._tools.event(pod, WARNING, rejection.reason, rejection.message)
         return rejection
 
-    async def prepare(
-        self, pod: Object, objects: PodObjects, tokens: PodTokens, certificates: PodCertificates
-    ) -> None:
-        """Make the volumes that the pod's containers use show what there is now."""
+    async def mountable(self, pod: Object) -> Object:
+        """Return the pod with only the volumes that its containers use and this node can mount."""
         with contextlib.suppress(ApiError, TransportError):  # `create_sandbox` reports it.
             await self._runtime_handler(pod)
-        pod = pod_spec.with_used_volumes(self._tools.mountable(pod, self._handler or ""))
-        if not pod["spec"].get("volumes"):
-            return
-        try:
-            sources, shown, issued, claimed = await asyncio.gather(
-                objects.read(),
-                tokens.read(pod),
-                certificates.read(pod),
-                self._tools.claims.read(pod),
-            )
-            sources = replace(sources, tokens=shown, certificates=issued, volumes=claimed)
-            set_up = partial(self._tools.volumes.set_up, pod, sources, self._tools.pod_facts(()))
-            if fields := unsupported_fields.of_volumes(claimed.values()):
-                message = unsupported_fields.message(fields, "")
-                self._tools.event(pod, WARNING, "FieldsNotApplied", message)
-            if claimed:  # fsGroup may have to go through any number of files.
-                await asyncio.get_running_loop().run_in_executor(None, set_up)
-            else:
-                set_up()
-        except (MissingReferenceError, ApiError, TransportError) as error:
-            prefix = "" if isinstance(error, VolumeError) else "MountVolume.SetUp failed: "
-            self._tools.event(pod, WARNING, "FailedMount", f"{prefix}{error}")
-            raise ActionFailedError(Waiting("ContainerCreating", str(error))) from None
+        return pod_spec.with_used_volumes(self._tools.mountable(pod, self._handler or ""))
 
     async def create_sandbox(self, pod: Object, attempt: int) -> None:
         """Make the sandbox and see it in the cache."""
         facts = self._tools.facts
-        if not facts.hollow:
-            self._tools.reread_dns()
+        self._tools.refresh_dns()
         try:
             config = self._tools.sandbox_config(pod, attempt)
             self._tools.logs.make(pod)
@@ -105,19 +64,7 @@ class PodActions:
             message = f"Failed to create pod sandbox: {error}"
             self._tools.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError(Waiting("ContainerCreating", message)) from None
-        if facts.hollow:
-            return
-        if fields := unsupported_fields.ignored(pod, facts.lacking(handler)):
-            self._tools.event(
-                pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
-            )
-        resolves = facts.mounts_files_at(handler) and facts.dns.nameable
-        missing = [NO_RESOLVER] if pod_dns.wants_cluster_dns(pod) and not resolves else []
-        if self._tools.mountable(pod, handler) is not pod:
-            message = "; ".join([NO_TOKEN, *missing])
-            self._tools.event(pod, NORMAL, "ServiceAccountNotMounted", message)
-        elif missing:
-            self._tools.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
+        self._tools.report_limitations(pod, handler)
 
     async def _runtime_handler(self, pod: Object) -> str:
         if self._handler is None:
@@ -174,12 +121,6 @@ class PodActions:
         for sandbox_id in sandbox_ids:
             await self._tools.runtime.remove_sandbox(sandbox_id)
             await self._tools.events.refresh(sandbox_id)
-
-    async def remove_volumes(self, uid: str) -> None:
-        """In a thread: an emptyDir may hold any number of files."""
-        if self._tools.volumes.exist(uid):
-            remove = partial(self._tools.volumes.tear_down, uid, only_volumes=True)
-            await asyncio.get_running_loop().run_in_executor(None, remove)
 
     async def clean_up(self, pod: Object, sandbox_ids: list[str]) -> None:
         """Remove everything that is left of a pod that is gone."""

@@ -13,7 +13,6 @@ and the next turn reads the newest state, wherever it came from.
 
 import asyncio
 import logging
-import math
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
@@ -23,7 +22,6 @@ from podling.aiokit.earliest_timer import EarliestTimer
 from podling.aiokit.tasks import TaskSet
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.containers import references
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status, recorded_ends, static_pod
@@ -40,6 +38,7 @@ from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedEr
 from podling.node.kubelet.pods.pod_actions import PodActions
 from podling.node.kubelet.pods.pod_kills import PodKills
 from podling.node.kubelet.pods.pod_resizer import PodResizer
+from podling.node.kubelet.pods.pod_volumes import PodVolumes
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.pod_probes import PodProbes
 from podling.node.kubelet.probes.probe_state import ProbeKind
@@ -76,7 +75,8 @@ class PodWorker:
         self._tools = settings.tools
         self._actions = PodActions(settings.tools)
         self._ended = ended
-        self._resizer = PodResizer(settings.tools, self._wake_after, self._volumes_changed)
+        self._volumes = PodVolumes(pod, settings.tools, self._actions.mountable, self.poke)
+        self._resizer = PodResizer(settings.tools, self._wake_after, self._volumes.invalidate)
         self._timeline = Timeline()
         self._history = RestartHistory(settings.crash_loop)
         self._failures = StartFailures(settings.crash_loop)
@@ -95,17 +95,6 @@ class PodWorker:
         if self._admitted:
             self._tools.admissions.keep(pod)
         self._rejection: Rejection | None = None
-        self._prepared = False
-        """The volumes show what they should, as far as is known."""
-        self._prepared_from = _volume_inputs(pod)
-        self._prepare_at = math.inf
-        """When to try again to update volumes that are in use."""
-        mounted = () if self._tools.facts.hollow else references.of_volumes(pod)
-        self._objects = self._tools.objects.follow(
-            meta.namespace(pod), mounted, self._volumes_changed
-        )
-        self._tokens = self._tools.tokens()
-        self._certificates = self._tools.certificates()
         self._backing_off: set[tuple[str, int]] = set()
         self._wake = asyncio.Event()
         self._timer = EarliestTimer(lambda _: self.poke())
@@ -132,7 +121,7 @@ class PodWorker:
     async def stop(self) -> None:
         """Let go of the pod; its containers keep running."""
         self._timer.cancel()
-        self._objects.close()
+        self._volumes.close()
         await self._probes.close()
         await self._tasks.close()
 
@@ -178,13 +167,14 @@ class PodWorker:
             try:
                 self._turn()
             except Exception as error:
-                log.exception("pod %s: cannot work on it", self.key)
-                self._not_understood(error)
+                log.exception("pod %s: sync failed", self.key)
+                self._report_sync_failure(error)
                 self._wake_after(RETRY.cap)
 
     def _turn(self) -> None:
         now = _monotonic()
-        self._renew_credentials(now)
+        if (left := self._volumes.check_expiry(now)) is not None:
+            self._wake_after(left)
         runtime = self._settings.cache.pod(self.uid) or PodRuntime(self.uid, "", "")
         view = self._view(self._tools.messages.add_to(self._pod, runtime), now)
         plan = pod_plan.plan(view, now)
@@ -222,8 +212,7 @@ class PodWorker:
 
     def _notice_changes(self) -> None:
         """Of the spec, which may also come with the answer to a write of the status."""
-        if self._prepared_from != _volume_inputs(self._pod):
-            self._prepared = False
+        self._volumes.observe(self._pod)
         for spec in pod_spec.all_containers(self._pod):
             name, image = spec["name"], spec.get("image", "")
             if self._images.get(name, image) != image:  # Back-off is for the one that failed.
@@ -249,7 +238,7 @@ class PodWorker:
                 self._bringing_up.cancel()
             self._kills.hurry(view)
         if plan.finished:
-            self._objects.close()
+            self._volumes.close()
             self._tools.admissions.release(self.uid)
         resizing = not stopping and self._resizer.is_due(view)
         for kill in plan.kill:
@@ -278,7 +267,7 @@ class PodWorker:
         makes = (
             plan.create_sandbox is not None or plan.start or plan.remove or plan.remove_sandboxes
         )
-        return bool(makes) or not self._prepared
+        return bool(makes) or not self._volumes.is_current
 
     def _report(self, view: PodView, plan: PodPlan, now: float) -> None:
         if self._gone or (not self._settings.report_unsettled and self._unsettled(view, now)):
@@ -319,8 +308,8 @@ class PodWorker:
                 self._admitted = self._rejection is None
                 if not self._admitted:
                     return
-            if not self._prepared:
-                await self._prepare(view)
+            if not self._volumes.is_current:
+                await self._volumes.update(view)
             for container_id in plan.remove:
                 old = view.runtime.by_id(container_id)
                 await self._actions.remove_container(container_id, old.log_path if old else "")
@@ -343,8 +332,8 @@ class PodWorker:
             log.warning("pod %s: %s: %s", self.key, error.call, error)
             self._failed("", Waiting("ContainerCreating", str(error)))
         except Exception as error:
-            log.exception("pod %s: cannot work on it", self.key)
-            self._not_understood(error)
+            log.exception("pod %s: sync failed", self.key)
+            self._report_sync_failure(error)
             self._failed("", Waiting("ContainerCreating", repr(error)))
         finally:
             self._bringing_up = None
@@ -356,7 +345,7 @@ class PodWorker:
             self._bringing_up = None
 
     async def _start(self, view: PodView, start: Start) -> None:
-        if math.isfinite(self._prepare_at) and pod_spec.needs_new_volume(view.pod, start.name):
+        if self._volumes.update_failed and pod_spec.needs_new_volume(view.pod, start.name):
             self._failed(start.name, Waiting("ContainerCreating"))
             return
         if start.restart:
@@ -372,35 +361,6 @@ class PodWorker:
             self._starting = ""
             self.poke()
 
-    async def _prepare(self, view: PodView) -> None:
-        # Before anything is read: what changes from here on needs another turn.
-        self._prepared, self._prepare_at = True, math.inf
-        self._prepared_from = _volume_inputs(view.pod)
-        try:
-            await self._actions.prepare(view.pod, self._objects, self._tokens, self._certificates)
-        except ActionFailedError:
-            if view.runtime.ready_sandbox is None:
-                self._prepared = False
-                raise
-            # The volumes keep their content, and containers may restart with that.
-            self._prepare_at = _monotonic() + RETRY.cap
-        except BaseException:
-            self._prepared = False
-            raise
-
-    def _renew_credentials(self, now: float) -> None:
-        left = min(self._tokens.renewal, self._certificates.renewal) - self._tools.clock()
-        if math.isfinite(self._prepare_at):
-            left = self._prepare_at - now
-        if left <= 0:
-            self._prepared = False
-        elif math.isfinite(left):
-            self._wake_after(left)
-
-    def _volumes_changed(self) -> None:
-        self._prepared = False
-        self.poke()
-
     async def _stop_sandboxes(self, sandbox_ids: list[str]) -> None:
         try:
             for sandbox_id in sandbox_ids:
@@ -413,7 +373,7 @@ class PodWorker:
 
     async def _finish(self) -> None:
         try:
-            await self._actions.remove_volumes(self.uid)
+            await self._volumes.remove()
         finally:
             self._ending = None
             self.finished.set()
@@ -434,7 +394,7 @@ class PodWorker:
         task.add_done_callback(lambda _: self.poke())
         return task
 
-    def _not_understood(self, error: Exception) -> None:
+    def _report_sync_failure(self, error: Exception) -> None:
         """Something about this pod is beyond us; no other pod is to suffer from it."""
         self._tools.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
 
@@ -470,8 +430,3 @@ class PodWorker:
 
 def _monotonic() -> float:
     return asyncio.get_running_loop().time()
-
-
-def _volume_inputs(pod: Object) -> object:
-    """A downwardAPI volume may show the first two, and a new container may need another volume."""
-    return meta.labels(pod), meta.annotations(pod), pod_spec.ephemeral_containers(pod)

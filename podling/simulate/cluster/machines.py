@@ -18,6 +18,7 @@ from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.inprocess_channel import channel_to
+from podling.node.kubelet.hollow import HOLLOW_PARTS
 from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.api_server import MemoryApiServer, report_death
 from podling.simulate.hollow_nodes import HollowNodesConfig, kubelet_configs
@@ -100,13 +101,16 @@ class Machines:
             runtime_socket=channel_to(self._runtimes[name]),
             addresses=(),
             pod_cidr="",
+            register_ready=False,
             provider_id=f"{self.name}://{name}",
             capacity=CAPACITY,
         )
         user = User(f"system:node:{name}", ("system:nodes", AUTHENTICATED))
         client = Client(self._api.transport(user), user_agent="kubelet")
         informers = InformerFactory(client, self._rng, on_death=report_death)
-        kubelet = Kubelet(config, client, informers, self._clock, self._rng, report_death)
+        kubelet = Kubelet(
+            config, client, informers, self._clock, self._rng, report_death, parts=HOLLOW_PARTS
+        )
         try:
             await informers.start()
             await kubelet.start()

@@ -1,0 +1,35 @@
+"""The replaceable parts of a kubelet: those that touch the machine or real containers."""
+
+from dataclasses import dataclass
+
+from podling.kube.client.client import Client
+from podling.node.kubelet.containers.node_facts import NodeFacts
+from podling.node.kubelet.eviction.eviction_manager import EvictionManager
+from podling.node.kubelet.housekeeping.image_gc import ImageCollector
+from podling.node.kubelet.housekeeping.log_rotation import LogRotation
+from podling.node.kubelet.logs.log_directory import LogDirectory
+from podling.node.kubelet.pods.node_tools import NodeTools
+from podling.node.kubelet.pods.user_namespaces import UserNamespaces
+from podling.node.kubelet.probes.prober import Prober
+from podling.node.kubelet.server.node_api import NodeApi
+
+
+@dataclass(frozen=True, slots=True)
+class KubeletParts:
+    """The classes that a kubelet builds its parts from, and an optional client. See `hollow`."""
+
+    facts: type[NodeFacts] = NodeFacts
+    tools: type[NodeTools] = NodeTools
+    prober: type[Prober] = Prober
+    log_directory: type[LogDirectory] = LogDirectory
+    user_namespaces: type[UserNamespaces] = UserNamespaces
+    node_api: type[NodeApi] = NodeApi
+    log_rotation: type[LogRotation] = LogRotation
+    image_collector: type[ImageCollector] = ImageCollector
+    eviction_manager: type[EvictionManager] = EvictionManager
+    watch_client: Client | None = None
+    """A client with the kubelet's identity and no connection limit, to watch the objects that pods
+    mount. Without one, those watches take turns on a few connections of the main client."""
+
+
+REAL_PARTS = KubeletParts()

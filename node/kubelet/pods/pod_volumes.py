@@ -1,0 +1,135 @@
+"""Keeps the volumes of one pod up to date with the objects and credentials that they project."""
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
+
+from podling.kube.client.transport import TransportError
+from podling.kube.objects import meta
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+from podling.node.kubelet.containers import unsupported_fields
+from podling.node.kubelet.containers.references import MissingReferenceError, VolumeError
+from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning.pod_view import PodView, Waiting
+from podling.node.kubelet.planning.start_failures import RETRY
+from podling.node.kubelet.pods.node_tools import WARNING, ActionFailedError, NodeTools
+
+
+class PodVolumes:
+    """Tracks whether a pod's volumes are current, and sets them up when they are not."""
+
+    def __init__(
+        self,
+        pod: Object,
+        tools: NodeTools,
+        mountable: Callable[[Object], Awaitable[Object]],
+        poke: Callable[[], None],
+    ) -> None:
+        """`mountable` drops the volumes that need no setup; `poke` wakes the pod's worker."""
+        self._uid = meta.uid(pod)
+        self._tools = tools
+        self._mountable = mountable
+        self._poke = poke
+        self.is_current = False
+        """True while no change is known that the volumes do not show yet."""
+        self._inputs = _inputs(pod)
+        self._retry_at = math.inf
+        """The event-loop time at which to retry a failed update of volumes that are in use."""
+        self._objects = tools.objects.follow(
+            meta.namespace(pod), tools.volume_references(pod), self.invalidate
+        )
+        self._tokens = tools.tokens()
+        self._certificates = tools.certificates()
+
+    @property
+    def update_failed(self) -> bool:
+        """Whether the last update failed, so that the volumes still have their old content."""
+        return math.isfinite(self._retry_at)
+
+    def close(self) -> None:
+        """Stop watching the objects that the volumes project."""
+        self._objects.close()
+
+    def invalidate(self) -> None:
+        """Mark the volumes as out of date, and wake the pod's worker."""
+        self.is_current = False
+        self._poke()
+
+    def observe(self, pod: Object) -> None:
+        """Mark the volumes as out of date if the pod has changed in a way that affects them."""
+        if self._inputs != _inputs(pod):
+            self.is_current = False
+
+    def check_expiry(self, now: float) -> float | None:
+        """Mark the volumes as out of date if a retry or the renewal of a credential is due.
+
+        Returns the seconds until one will be due, or None. `now` is the event-loop time.
+        """
+        left = min(self._tokens.renewal, self._certificates.renewal) - self._tools.clock()
+        if self.update_failed:
+            left = self._retry_at - now
+        if left <= 0:
+            self.is_current = False
+        return left if 0 < left < math.inf else None
+
+    async def update(self, view: PodView) -> None:
+        """Set up or refresh the volumes.
+
+        A failure raises ActionFailedError, unless the pod has a ready sandbox; then it is retried.
+        """
+        # Before anything is read: what changes from here on needs another update.
+        self.is_current, self._retry_at = True, math.inf
+        self._inputs = _inputs(view.pod)
+        try:
+            await self._set_up(await self._mountable(view.pod))
+        except ActionFailedError:
+            if view.runtime.ready_sandbox is None:
+                self.is_current = False
+                raise
+            # The volumes keep their content, and containers may restart with that.
+            self._retry_at = asyncio.get_running_loop().time() + RETRY.cap
+        except BaseException:
+            self.is_current = False
+            raise
+
+    async def remove(self) -> None:
+        """Remove the volumes in a thread, because an emptyDir may hold any number of files."""
+        if self._tools.volumes.exist(self._uid):
+            remove = partial(self._tools.volumes.tear_down, self._uid, only_volumes=True)
+            await asyncio.get_running_loop().run_in_executor(None, remove)
+
+    async def _set_up(self, pod: Object) -> None:
+        if not pod["spec"].get("volumes"):
+            return
+        try:
+            sources, shown, issued, claimed = await asyncio.gather(
+                self._objects.read(),
+                self._tokens.read(pod),
+                self._certificates.read(pod),
+                self._tools.claims.read(pod),
+            )
+            sources = replace(sources, tokens=shown, certificates=issued, volumes=claimed)
+            set_up = partial(self._tools.volumes.set_up, pod, sources, self._tools.pod_facts(()))
+            if fields := unsupported_fields.of_volumes(claimed.values()):
+                message = unsupported_fields.message(fields, "")
+                self._tools.event(pod, WARNING, "FieldsNotApplied", message)
+            if claimed:  # fsGroup may have to go through any number of files.
+                await asyncio.get_running_loop().run_in_executor(None, set_up)
+            else:
+                set_up()
+        except (MissingReferenceError, ApiError, TransportError) as error:
+            prefix = "" if isinstance(error, VolumeError) else "MountVolume.SetUp failed: "
+            self._tools.event(pod, WARNING, "FailedMount", f"{prefix}{error}")
+            raise ActionFailedError(Waiting("ContainerCreating", str(error))) from None
+
+
+def _inputs(pod: Object) -> object:
+    """Return the mutable parts of a pod that its volumes depend on.
+
+    A downwardAPI volume may show labels and annotations, and an ephemeral container may need a
+    volume that no other container uses.
+    """
+    return meta.labels(pod), meta.annotations(pod), pod_spec.ephemeral_containers(pod)
