@@ -1,6 +1,6 @@
-"""The asyncio kit: tasks, back-off, clocks, ids, process life-cycle, logging.
+"""General asyncio building blocks: tasks, backoff, clocks, IDs, process lifecycle and logging.
 
-What may live here knows time, tasks, queues and processes, and nothing of Raft, etcd or
-Kubernetes. The test to apply: could this file be published as part of a general library?
-It imports no other package of Podling.
+Modules here deal with time, tasks, queues and processes, and know nothing of Raft, etcd or
+Kubernetes. A file belongs here if it could be published as part of a general library. This package
+imports no other Podling package.
 """

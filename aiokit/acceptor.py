@@ -1,11 +1,10 @@
-"""Connections from the listening socket to their first request: TLS handshakes and time-outs.
+"""Accepts connections and handles them up to their first request: TLS handshakes and timeouts.
 
-A handshake takes a millisecond or two of the event loop, so one is begun in each of its passes, and
-the others wait in the kernel's backlog, where servers that share the listener find them, too. One
-that was closed by its turn costs nothing more: a client that gets no answer for ten seconds
-disconnects, and an overloaded server would else work for disconnected clients only.
-
-Until a peer has authenticated, `anonymous_peers` bounds what it may take.
+A handshake takes a millisecond or two of event loop time, so only one starts per loop iteration.
+The others wait in the kernel's backlog, where other servers that share the listener can pick them
+up. A connection that the client has already closed is skipped: clients disconnect after ten seconds
+without a response, and an overloaded server would otherwise work only for clients that have left.
+Until a peer has authenticated, `anonymous_peers` limits the resources it can use.
 """
 
 import asyncio
@@ -22,21 +21,21 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 log = logging.getLogger(__name__)
 
 PAUSE = 0.1
-"""Seconds until it is tried again when no connection can be accepted, for want of files mostly."""
+"""Seconds to wait before retrying when accept fails, usually for lack of file descriptors."""
 
 
 @dataclass(frozen=True, slots=True)
 class PeerTimeouts:
-    """Seconds that a peer may take, which it does not need unless it is dead or hostile."""
+    """Timeouts, in seconds, that only a dead or hostile peer should ever reach."""
 
     first_request: float = 32.0
-    """For the handshake and the first request's head; kube-apiserver's figure."""
+    """Time allowed for the TLS handshake and the first request's headers, as in kube-apiserver."""
     body: float = 10.0
-    """Without another byte of a request's body."""
+    """Longest allowed pause between two bytes of a request body."""
 
 
 class Acceptor:
-    """Accepts from one listening socket, which it owns, until it is closed."""
+    """Owns one listening socket and accepts connections from it until it is closed."""
 
     def __init__(
         self,
@@ -47,12 +46,13 @@ class Acceptor:
         timeouts: PeerTimeouts | None = None,
         on_death: OnDeath | None = None,
     ) -> None:
-        """`serve` makes the protocol that a connection is handed to. Without `context`: no TLS.
+        """`serve` creates the protocol that handles a connection. Without `context`, TLS is off.
 
-        The server tells `anonymous` of requests. `on_death` is called when it stops accepting.
+        The server must report requests to `anonymous`. `on_death` is called if the accept loop
+        fails.
         """
         self.begun = 0
-        """Handshakes so far."""
+        """Number of handshakes started so far."""
         self._listener = listener
         self._context = context
         self._serve = serve
@@ -65,7 +65,7 @@ class Acceptor:
         self._accepting.spawn(self._accept(), name="accept")
 
     async def close(self) -> None:
-        """Stop accepting, and drop connections without a request."""
+        """Stop accepting, and drop the connections that have not sent a request yet."""
         await self._accepting.close()
         await self._connecting.close()
         self._listener.close()
@@ -76,7 +76,7 @@ class Acceptor:
             try:
                 connection, _ = await loop.sock_accept(self._listener)
             except OSError as error:
-                log.warning("no connection can be accepted: %s", error)
+                log.warning("cannot accept a connection: %s", error)
                 self._anonymous.give_up_oldest()
                 await asyncio.sleep(PAUSE)
                 continue
@@ -87,7 +87,7 @@ class Acceptor:
             await asyncio.sleep(0)
 
     async def _connect(self, connection: socket.socket) -> None:
-        """From the handshake to the first request; a client that does not send one is cut off."""
+        """Run the handshake and wait for the first request; disconnect a client that sends none."""
         self.begun += 1
         loop = asyncio.get_running_loop()
         limit = self._timeouts.first_request
@@ -104,7 +104,7 @@ class Acceptor:
                 )
                 await peer.heard.wait()
         except (OSError, EOFError) as error:  # OSError is also what TLS and time-outs raise
-            log.debug("a connection came to nothing: %r", error)
+            log.debug("a connection failed before its first request: %r", error)
         finally:
             if not peer.heard.is_set():
                 peer.abort()
@@ -118,7 +118,7 @@ def has_left(connection: socket.socket) -> bool:
 
 
 def listen(address: str, port: int, backlog: int) -> socket.socket:
-    """Raises OSError, which names the address."""
+    """Return a non-blocking TCP listener. Raises an OSError that names the address."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     listener = socket.socket(family, socket.SOCK_STREAM)
     try:

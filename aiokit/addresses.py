@@ -1,4 +1,4 @@
-"""Addresses to listen on, and to connect from."""
+"""Socket helpers for listening on an address and for choosing a connection's source address."""
 
 import contextlib
 import ctypes
@@ -11,11 +11,13 @@ BACKLOG = 1024
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 IP_FREEBIND = 15
 IP_BIND_ADDRESS_NO_PORT = 24
-"""linux/in.h: the port is chosen by `connect`, so that more than 28,000 connections fit."""
+"""Socket option from linux/in.h that lets `connect` choose the port, which allows more than 28,000
+connections from one address.
+"""
 _SO_ATTACH_FILTER, _SO_DETACH_FILTER = 26, 27
 _LOAD_WORD, _AND, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x54, 0x15, 0x06
 _SOURCE_ADDRESS = 0xFFF00000 + 12
-"""linux/filter.h: SKF_NET_OFF, and the place in an IPv4 header."""
+"""Socket filter offset of the IPv4 source address: SKF_NET_OFF (linux/filter.h) plus 12."""
 
 
 def family_of(address: str) -> socket.AddressFamily:
@@ -23,9 +25,10 @@ def family_of(address: str) -> socket.AddressFamily:
 
 
 def listen(address: str, port: int, protocol: str, *, shared: bool = False) -> socket.socket:
-    """A non-blocking TCP or UDP listener, also for an address that the machine gets only later.
+    """Return a non-blocking TCP or UDP listener, even if the machine does not have the address yet.
 
-    `shared`: other processes of this user may listen there too (SO_REUSEPORT). Raises OSError.
+    With `shared`, other processes of this user may listen on the same port (SO_REUSEPORT). Raises
+    OSError.
     """
     with contextlib.ExitStack() as undo:
         listener = undo.enter_context(socket.socket(family_of(address), SOCKET_TYPES[protocol]))
@@ -42,9 +45,9 @@ def listen(address: str, port: int, protocol: str, *, shared: bool = False) -> s
 
 
 def accept_only(listener: socket.socket, sources: Sequence[IPv4Network | IPv6Network]) -> None:
-    """Have the kernel drop what comes from elsewhere; without `sources`, nothing any more.
+    """Have the kernel drop packets from outside `sources`; empty `sources` removes the filter.
 
-    It does nothing for IPv6, and where the kernel refuses socket filters.
+    This has no effect on IPv6 sockets, or where the kernel refuses socket filters.
     """
     with contextlib.suppress(OSError):
         if not sources or listener.family != socket.AF_INET:
@@ -76,7 +79,7 @@ def is_local(address: str) -> bool:
 
 
 def bind_source(unbound: socket.socket, address: str) -> socket.socket:
-    """Give a socket its source address and return it; raises OSError, and closes it then."""
+    """Bind a socket to a source address and return it. On failure, close it and raise OSError."""
     try:
         unbound.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
         unbound.bind((address, 0))
@@ -87,7 +90,9 @@ def bind_source(unbound: socket.socket, address: str) -> socket.socket:
 
 
 def local_source_socket(kind: int, client: str, endpoint: str) -> socket.socket | None:
-    """A socket whose source is `client`, if that and `endpoint` are addresses of this machine."""
+    """Return a socket with `client` as its source address, or None unless both `client` and
+    `endpoint` are addresses of this machine.
+    """
     if family_of(client) != family_of(endpoint) or not (is_local(client) and is_local(endpoint)):
         return None
     return bind_source(socket.socket(family_of(client), kind), client)
@@ -96,9 +101,9 @@ def local_source_socket(kind: int, client: str, endpoint: str) -> socket.socket 
 def check_free(address: str) -> None:
     """Raise OSError if no socket can listen on `address` (`host:port`; brackets around IPv6).
 
-    It says why in the system's words. The gRPC library does not: its error says where to find
-    more, and a line of its own goes to stderr. As another may take the address right after, what
-    listens has to look at its own errors as well.
+    The error carries the system's reason, unlike the gRPC library's, which only says where to look
+    and also writes to stderr. Another process may take the address right afterward, so the caller
+    must still handle errors when it listens.
     """
     host, _, port = address.rpartition(":")
     found = socket.getaddrinfo(host.strip("[]") or None, port, type=socket.SOCK_STREAM)

@@ -1,12 +1,14 @@
-"""What HTTP connections may take of a server until their peers have authenticated.
+"""Limits the resources that unauthenticated HTTP connections can take from a server.
 
-They are bounded in number, and in the bytes that they have sent together. Of more, the oldest is
-given up: it has had the most time, and the next client is served whatever others hold.
+Both the number of connections and the total bytes they have sent are limited. Over a limit, the
+oldest connection is dropped: it has had the most time, and a new client is served no matter what
+the others hold.
 
-Every byte counts for as long as its connection is anonymous. Only the HTTP library knows which it
-still holds, as an unfinished head, a pipelined request, an unread body or an answer to one of them.
-What TLS holds, up to 400 KiB for a hostile handshake, is bounded by number and time only.
-Once a peer has authenticated, its bytes no longer pass through here.
+Every byte counts for as long as its connection is anonymous, because only the HTTP library knows
+which bytes it still buffers (incomplete headers, a pipelined request, an unread body, or a response
+to one of those). TLS buffers, up to 400 KiB for a hostile handshake, are limited only by the
+connection count and the timeout. Once a peer has authenticated, its bytes no longer pass through
+here.
 """
 
 import asyncio
@@ -17,27 +19,29 @@ from typing import cast
 from aiohttp import StreamReader, web
 
 CONNECTIONS_MAX = 4096
-"""Or half of the files that the process may open, if that is less."""
+"""Most anonymous connections allowed; half of the open file limit applies if that is lower."""
 BYTES_MAX = 32 << 20
-"""Of all connections together."""
+"""Most bytes that all anonymous connections together may have sent."""
 HEAD_MAX = 1 << 20
-"""Bytes of a request's line and headers; kube-apiserver's figure."""
+"""Most bytes allowed in a request line and its headers, as in kube-apiserver."""
 
 
 class AnonymousPeers:
-    """The anonymous connections of one server, on however many listeners."""
+    """Tracks the unauthenticated connections of one server, across all of its listeners."""
 
     def __init__(self) -> None:
         self._peers: dict[asyncio.BaseProtocol, AnonymousPeer] = {}
-        """By the server's protocol, in the order in which they were accepted."""
+        """The connections, keyed by the server's protocol object, oldest first."""
         self.bytes = 0
-        """What they count for together."""
+        """Total bytes received from these connections."""
 
     def __len__(self) -> int:
         return len(self._peers)
 
     def add(self, protocol: asyncio.Protocol, cancel: Callable[[], object]) -> "AnonymousPeer":
-        """What stands in for `protocol` on a new connection; `cancel` ends its handshake."""
+        """Return the wrapper to use instead of `protocol` on a new connection. `cancel` aborts its
+        handshake.
+        """
         files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         if len(self._peers) >= min(CONNECTIONS_MAX, files // 2):
             self.give_up_oldest()
@@ -45,12 +49,12 @@ class AnonymousPeers:
         return peer
 
     def requested(self, request: web.BaseRequest) -> None:
-        """The head of a request has come. From now on, idleness is for the server to judge."""
+        """Record that a request's headers arrived. From now on the server handles idle timeouts."""
         if peer := self._peers.get(request.protocol):
             peer.requested(request.content)
 
     def authenticated(self, request: web.BaseRequest) -> None:
-        """Lift the bounds from the connection of this request."""
+        """Lift the limits from the connection of this request."""
         if peer := self._peers.get(request.protocol):
             peer.step_aside()
 
@@ -59,7 +63,7 @@ class AnonymousPeers:
             next(iter(self._peers.values())).abort()
 
     def charge(self, peer: "AnonymousPeer", size: int) -> None:
-        """Count `size` more bytes for `peer`, which may itself be given up for that."""
+        """Count `size` more bytes for `peer`. Going over the limit may drop `peer` itself."""
         if peer.protocol not in self._peers:
             return
         peer.bytes += size
@@ -73,7 +77,7 @@ class AnonymousPeers:
 
 
 class AnonymousPeer(asyncio.Protocol):
-    """Stands between a transport and the server's protocol, and counts what passes."""
+    """Wraps the server's protocol on an anonymous connection and counts the bytes received."""
 
     def __init__(
         self, peers: AnonymousPeers, protocol: asyncio.Protocol, cancel: Callable[[], object]
@@ -81,14 +85,14 @@ class AnonymousPeer(asyncio.Protocol):
         self.protocol = protocol
         self.bytes = 0
         self.heard = asyncio.Event()
-        """Set when the first request has come, or the connection has ended."""
+        """Set when the first request has arrived or the connection has ended."""
         self._peers = peers
         self._cancel = cancel
         self._transport: asyncio.Transport | None = None
         self._head = 0
-        """Bytes since the last request's end."""
+        """Bytes received since the previous request ended."""
         self._body: StreamReader | None = None
-        """Of the last request."""
+        """The body of the latest request."""
 
     def requested(self, body: StreamReader) -> None:
         self._head, self._body = 0, body

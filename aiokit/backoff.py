@@ -1,8 +1,8 @@
-"""Capped exponential back-off with jitter.
+"""Capped exponential backoff with jitter.
 
-Worked example, with `Backoff(first=0.1, cap=1.0, rng=Random(0))`: the bounds of the successive
-delays are 0.1, 0.2, 0.4, 0.8, 1.0, 1.0 seconds, and each delay is drawn from the upper half of its
-bound, so that clients which failed together do not come back together.
+With `Backoff(first=0.1, cap=1.0, rng=Random(0))`, the upper bounds of successive delays are 0.1,
+0.2, 0.4, 0.8, 1.0 and 1.0 seconds. Each delay is drawn from the upper half of its bound, so that
+clients that failed together do not retry together.
 """
 
 from dataclasses import dataclass, field
@@ -14,12 +14,12 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class Backoff:
-    """The delay before the next try of one thing that keeps failing."""
+    """Computes growing delays between retries of one operation that keeps failing."""
 
     first: float
-    """Seconds: upper bound of the first delay; above zero."""
+    """Upper bound of the first delay, in seconds; must be above zero."""
     cap: float
-    """Seconds: upper bound of any delay; at least `first`."""
+    """Upper bound of any delay, in seconds; at least `first`."""
     rng: "random.Random"
     factor: float = 2.0
     _failures: int = field(default=0, init=False)
@@ -33,5 +33,5 @@ class Backoff:
         return bound * self.rng.uniform(0.5, 1.0)
 
     def reset(self) -> None:
-        """The thing worked: the next failure starts from `first` again."""
+        """Record a success, so that the next failure starts from `first` again."""
         self._failures = 0

@@ -1,10 +1,10 @@
-"""Where wall time comes from.
+"""The wall clock and the stopwatch, as functions that can be injected.
 
-The event loop is the clock of asynchronous code (`loop.time()`, `asyncio.sleep`); pure code is
-handed `now`. Wall time is only for what people and other machines read: timestamps in objects,
-certificates and logs. Code that prints one takes a `WallClock` in the constructor, so that a
-simulation can hand in its own. It may jump either way: nothing is ordered or delayed by it, and
-what is due at a wall time is checked again after a jump (`clock_jumps`).
+Asynchronous code uses the event loop's clock (`loop.time()`, `asyncio.sleep`), and pure code is
+passed `now`. Wall time is only for timestamps that people and other machines read, in objects,
+certificates and logs. Code that writes one takes a `WallClock` in its constructor, so that a
+simulation can supply its own. Wall time may jump either way, so nothing is ordered or delayed by
+it, and anything due at a wall time is checked again after a jump (`clock_jumps`).
 """
 
 import time
@@ -20,11 +20,11 @@ def system_wall_clock() -> float:
 
 
 def next_beat(now: float, interval: float) -> float:
-    """The next multiple of `interval` seconds after `now`, both by an event loop's clock.
+    """Return the next multiple of `interval` seconds after `now`, on the event loop's clock.
 
-    For what is repeated and may as well happen a little earlier, such as the renewal of a lease.
-    The processes of a machine share that clock: what each of them writes then can reach the disk
-    in one piece, and an idle processor wakes up once for all (as with Linux's round_jiffies).
+    Use it for periodic work that may run a little early, such as renewing a lease. All processes of
+    a machine share that clock, so their writes can reach the disk in one batch and an idle CPU
+    wakes up once for all of them (like Linux's round_jiffies).
 
         next_beat(12.3, 1.0) == 13.0
     """
@@ -36,5 +36,7 @@ Stopwatch = Callable[[], float]
 
 
 def system_stopwatch() -> float:
-    """For measuring how long a piece of code takes: uvloop's clock stands still meanwhile."""
+    """Return a time for measuring how long code runs; uvloop's clock stands still during a
+    callback.
+    """
     return time.perf_counter()

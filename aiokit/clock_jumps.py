@@ -1,7 +1,7 @@
-"""Notices that the wall clock was set, or that the machine has slept.
+"""Detects that the wall clock was changed or that the machine was suspended.
 
-Timers run on the monotonic clock, which does neither jump nor advance during sleep. So a timer for
-a wall time, such as the expiry of a token, is wrong after a jump and has to be set again.
+Timers run on the monotonic clock, which neither jumps nor advances during suspend. A timer for a
+wall time, such as the expiry of a token, is therefore wrong after a jump and must be set again.
 """
 
 import asyncio
@@ -13,9 +13,11 @@ from podling.aiokit.clock import WallClock, next_beat
 log = logging.getLogger(__name__)
 
 INTERVAL = 1.0
-"""Seconds between two checks. They fall on the beats on which a process wakes up anyway."""
+"""Seconds between checks. Checks are aligned with the times at which the process wakes up
+anyway.
+"""
 THRESHOLD = 2.0
-"""Seconds by which the two clocks must have moved apart."""
+"""Seconds that the wall clock must move relative to the monotonic clock to count as a jump."""
 
 
 class ClockJumps:

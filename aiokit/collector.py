@@ -1,19 +1,18 @@
-"""The cyclic garbage collector of a process that must answer in time.
+"""Schedules Python's cyclic garbage collector to keep pauses short in a server process.
 
-A full pass looks at every container object there is, and stops the process meanwhile. So what the
-process has loaded when it begins to serve is frozen: no pass looks at it again. The young
-generations are collected as ever. A full pass runs when enough has been allocated since the last
-one and the process has little else to do, or at the latest after `patience`; never more than
-`MAX_SHARE` of the time goes into them.
+A full collection visits every container object and stops the process meanwhile. So everything
+loaded when the process starts serving is frozen, and no collection visits it again. The young
+generations are collected as usual. A full collection runs when enough has been allocated since the
+last one and the process is mostly idle, or after `patience` at the latest. Full collections never
+take more than `MAX_SHARE` of the time.
 
-A process that holds millions of objects, such as a store of a million keys, could not afford a
-full pass at all. What one would cost is reckoned from the passes before: those over generation 1
-looked at everything that has come to generation 2 since. When that is more than `max_pause`, the
-old objects are frozen too, which costs nothing. The price: a cycle among them that becomes garbage
-later is never freed. Cycles are mostly made by failed calls and closed connections, which are
-young.
+A process with millions of objects, such as a store with a million keys, cannot afford a full
+collection at all. Its cost is estimated from the generation 1 collections, which visited everything
+that has been promoted to generation 2 since. When the estimate exceeds `max_pause`, the old objects
+are frozen too, which is free. The price is that a cycle among them that later becomes garbage is
+never freed. Most cycles come from failed calls and closed connections, which are young.
 
-The collector is the interpreter's, so there should be one of these in a process.
+The collector is global to the interpreter, so a process should have only one instance.
 """
 
 import asyncio
@@ -29,13 +28,13 @@ from podling.aiokit.clock import Stopwatch, system_stopwatch
 from podling.aiokit.loop_lag import METRICS_NAMESPACE
 
 NEVER = 2**31 - 1
-"""As a threshold: the interpreter does not begin such a pass by itself."""
+"""A collection threshold so high that the interpreter never starts that collection by itself."""
 MAX_SHARE = 0.005
-"""Of the time, for full passes: after one of 50 ms, the next comes 10 s later at the earliest."""
+"""Largest share of time for full collections: after one of 50 ms, the next waits at least 10 s."""
 IDLE_LOAD = 0.2
-"""Share of a processor below which a process counts as idle."""
+"""Share of one CPU below which the process counts as idle."""
 LOOK_AGAIN = 0.25
-"""Seconds between two looks whether the process is idle, while a full pass is due."""
+"""Seconds between checks for an idle moment while a full collection is due."""
 
 _BUCKETS = (0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 _GENERATIONS = ("0", "1", "2")
@@ -43,24 +42,25 @@ _GENERATIONS = ("0", "1", "2")
 
 @dataclass(frozen=True, slots=True)
 class CollectorConfig:
-    """When to collect. Times are in seconds."""
+    """Thresholds and intervals of garbage collection. Times are in seconds."""
 
     young: int = 20_000
-    """Containers allocated, and not freed, after which generation 0 is collected."""
+    """Net number of container allocations that triggers a generation 0 collection."""
     middle: int = 3
-    """Passes over generation 0 after which generation 1 is collected."""
+    """Number of generation 0 collections that triggers a generation 1 collection."""
     max_pause: float = 0.015
-    """The longest full pass; if it would be longer, what it would look at is frozen instead."""
+    """Longest allowed full collection. If one would take longer, its objects are frozen instead."""
     interval: float = 10.0
-    """Between two looks whether a full pass is due; without new garbage none is."""
+    """Time between checks for a due full collection. None is due without new allocations."""
     patience: float = 10.0
-    """How long a full pass that is due waits for an idle moment."""
+    """Longest time that a due full collection waits for an idle moment."""
 
 
 class ScheduledCollector:
-    """A component, to be started last: what is loaded by then is frozen.
+    """The component that schedules garbage collection. Start it last: it freezes all loaded
+    objects.
 
-    `podling_gc_pause_seconds` has the length of every pass, by generation.
+    The metric `podling_gc_pause_seconds` records the length of every collection, by generation.
     """
 
     def __init__(
@@ -72,14 +72,15 @@ class ScheduledCollector:
         stopwatch: Stopwatch = system_stopwatch,
         processor_time: Callable[[], float] = time.process_time,
     ) -> None:
-        """`processor_time` returns the seconds of processor time that the process has used;
-        `namespace` is as in `LoopLag`."""
+        """`processor_time` returns the CPU seconds that the process has used. `namespace` prefixes
+        the metric, as in `LoopLag`.
+        """
         self._config = config or CollectorConfig()
         self._stopwatch = stopwatch
         self._processor_time = processor_time
         pauses = Histogram(
             "gc_pause_seconds",
-            "How long the process stood still for a pass of the cyclic garbage collector.",
+            "Length of the pauses caused by the cyclic garbage collector.",
             ("generation",),
             namespace=namespace,
             buckets=_BUCKETS,
@@ -89,7 +90,7 @@ class ScheduledCollector:
         self._began = 0.0
         self._last_pause = 0.0
         self._full_pause = 0.0
-        """What a full pass would take now, in seconds, at most."""
+        """Upper estimate of the seconds that a full collection would take now."""
         self._due_since = 0.0
         self._used = 0.0
         self._thresholds = gc.get_threshold()
@@ -107,7 +108,7 @@ class ScheduledCollector:
         self._rest()
 
     async def stop(self) -> None:
-        """Leave the collector to the interpreter again; what is frozen stays so."""
+        """Hand garbage collection back to the interpreter. Frozen objects stay frozen."""
         if self._timer is None:
             return
         self._timer.cancel()
@@ -120,7 +121,9 @@ class ScheduledCollector:
         self._timer = asyncio.get_running_loop().call_later(seconds, self._look)
 
     def _look(self) -> None:
-        """Is a full pass due? Not if no generation but the youngest has been added to."""
+        """Check whether a full collection is due. It is not if only the youngest generation has
+        grown.
+        """
         if any(gc.get_count()[1:]):
             self._due_since = asyncio.get_running_loop().time()
             self._wait()
@@ -141,7 +144,7 @@ class ScheduledCollector:
         self._rest()
 
     def _observe(self, phase: str, info: dict[str, Any]) -> None:
-        """The interpreter says that a pass begins or has ended."""
+        """Time each collection; the interpreter calls this when one starts and when it ends."""
         if phase == "start":
             self._began = self._stopwatch()
             return

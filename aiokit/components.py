@@ -1,7 +1,7 @@
-"""A process is a list of components, started in order and stopped in reverse.
+"""Runs a process as a list of components, started in order and stopped in reverse.
 
-SIGTERM and SIGINT mean: stop in order, by a deadline. Each component's `stop` first makes itself
-unready, then hands over what it leads, ends its streams cleanly and finishes requests in flight.
+SIGTERM and SIGINT start a graceful shutdown with a deadline. Each component's `stop` first marks it
+unready, then hands over any leadership, ends its streams cleanly and finishes requests in flight.
 """
 
 import asyncio
@@ -20,14 +20,14 @@ STOP_DEADLINE = 10.0
 
 
 class Component(Protocol):
-    """One part of a process."""
+    """A part of a process that can be started and stopped."""
 
     @property
     def name(self) -> str:
-        """What logs call it, such as `store` or `apiserver`."""
+        """The component's name in logs, such as `store` or `apiserver`."""
 
     async def start(self) -> None:
-        """Return when it serves; raise if it never will."""
+        """Return once the component is serving; raise if it cannot start."""
 
     async def stop(self) -> None:
         """Release all resources: tasks, sockets, files. Called once, also after a failed start."""
@@ -45,7 +45,10 @@ class Shutdown:
         self._requested.set()
 
     def fail(self, name: str, error: BaseException) -> None:
-        """End because `name` died; fits `TaskSet(on_death=...)`. Only the first cause is kept."""
+        """Shut down because the task `name` failed. Only the first cause is kept.
+
+        The signature fits `TaskSet(on_death=...)`.
+        """
         if self.failure is None:
             log.error("stopping because %s died", name)
             self.failure = error
@@ -56,7 +59,7 @@ class Shutdown:
 
 
 def run_process(main: Coroutine[Any, Any, int]) -> int:
-    """Run `main` on an event loop of its own, on uvloop; returns the process's exit code."""
+    """Run `main` on a new uvloop event loop and return the process's exit code."""
     allow_many_files()
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         return runner.run(main)
@@ -76,8 +79,8 @@ async def run(
 ) -> int:
     """Run `components` until a signal or `stop`; return the process's exit code (0 or 1).
 
-    An OSError at the start, or one of `expected`, is the operator's to fix, and is logged in a
-    line; any other is a defect, and is logged with its traceback.
+    An OSError during startup, or one of `expected`, is for the operator to fix and is logged as one
+    line. Any other error is a bug and is logged with its traceback.
     """
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):

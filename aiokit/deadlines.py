@@ -1,6 +1,6 @@
-"""Time-outs that seldom expire, such as those of requests, all on one timer.
+"""Timeouts that rarely expire, such as request timeouts, sharing a single timer.
 
-`asyncio.timeout` starts and cancels a timer each time, a twentieth of the cost of a request.
+`asyncio.timeout` starts and cancels a timer on every use, which is 5% of the cost of a request.
 """
 
 import asyncio
@@ -11,14 +11,16 @@ from podling.aiokit.earliest_timer import EarliestTimer
 
 
 class Deadlines:
-    """For the tasks of one event loop. An expiry costs a look at every time-out under way."""
+    """Shared timeouts for the tasks of one event loop. Each expiry scans all pending timeouts."""
 
     def __init__(self) -> None:
         self._pending: dict[_Timeout, float] = {}
         self._timer = EarliestTimer(self._expire)
 
     def timeout(self, seconds: float) -> AbstractContextManager[None]:
-        """As `asyncio.timeout`, for a plain `with` that is entered at once."""
+        """Like `asyncio.timeout`, but for a plain `with` statement, which must be entered
+        immediately.
+        """
         timeout = _Timeout(self._pending)
         self._pending[timeout] = deadline = timeout.task.get_loop().time() + seconds
         self._timer.schedule(deadline)
@@ -37,7 +39,7 @@ class Deadlines:
 
 
 class _Timeout:
-    """It has expired if it is no longer pending."""
+    """The context manager of one timeout. The timeout has expired if it is no longer pending."""
 
     __slots__ = ("_cancelling", "_pending", "task")
 

@@ -1,15 +1,17 @@
-"""Durations as flags of Go programs have them, such as 1h30m or 500ms. Pure."""
+"""Parses durations in Go's flag syntax, such as 1h30m or 500ms. Pure."""
 
 import re
 
 UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
 _PART = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)")
 LENGTH_MAX = 64
-"""Characters. Longer texts are refused: the pattern backtracks on digits without a unit."""
+"""Most characters allowed in a duration, because the pattern backtracks on digits without a
+unit.
+"""
 
 
 def parse(text: str) -> float:
-    """Seconds; raises ValueError. A bare 0 needs no unit (Go, time.ParseDuration)."""
+    """Return the duration in seconds, or raise ValueError. As in Go, a bare 0 needs no unit."""
     if text == "0":
         return 0.0
     parts = _PART.findall(text[:LENGTH_MAX])

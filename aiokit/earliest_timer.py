@@ -1,4 +1,4 @@
-"""One timer for many deadlines, of which only the earliest counts."""
+"""A timer that is given many deadlines and fires only at the earliest."""
 
 import asyncio
 from collections.abc import Callable
@@ -7,8 +7,8 @@ from collections.abc import Callable
 class EarliestTimer:
     """Calls `callback(when)` once, at the earliest time scheduled since it last fired.
 
-    Times are those of the running loop's clock. The time is kept here, because a loop need not
-    remember it: uvloop's handle for a time that has come already has no `when`.
+    Times are on the running loop's clock. The time is stored here because the loop may not keep it:
+    uvloop's handle for a time in the past has no `when`.
     """
 
     def __init__(self, callback: Callable[[float], None]) -> None:
@@ -17,8 +17,9 @@ class EarliestTimer:
         self._handle: asyncio.Handle | None = None
 
     def schedule(self, when: float) -> None:
-        """Fire at `when`, or earlier if that is scheduled already. A time in the past means at
-        once."""
+        """Fire at `when`, unless an earlier time is already scheduled. A past time fires
+        immediately.
+        """
         if self._handle is not None:
             if self._when <= when:
                 return

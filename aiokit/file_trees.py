@@ -1,7 +1,7 @@
-"""Walks and removes directories that untrusted programs have filled, and may still be changing.
+"""Walks and removes directories that untrusted programs have filled and may still be changing.
 
-Unlike `os.fwalk` and `shutil.rmtree`, this enters no mount, and is limited neither by Python's
-stack nor by the number of open files: as fts(3), it holds one directory and ascends by `..`.
+Unlike `os.fwalk` and `shutil.rmtree`, this never enters a mount, and is limited neither by Python's
+stack nor by the number of open files: like fts(3), it keeps one directory open and goes up by `..`.
 """
 
 import contextlib
@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 
 class Entry(NamedTuple):
-    """A name in a directory."""
+    """One directory entry found by `walk`."""
 
     parent: int
-    """For `dir_fd`; valid until the walk continues."""
+    """Descriptor of the containing directory, for `dir_fd`; valid until the walk continues."""
     name: str
     is_directory: bool
 
@@ -29,11 +29,11 @@ class _Level(NamedTuple):
 
 
 def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
-    """Everything below `top`, a directory after its content. Follows no link below `top`. Blocks.
+    """Yield everything below `top`, each directory after its contents, without following symlinks.
 
-    Skips mounted directories and those that cannot be read; `unlock` first gives the owner all
-    permissions on each. Raises OSError if `top` cannot be read, or if a directory is moved while
-    it is walked.
+    Skips mount points and unreadable directories; `unlock` first gives the owner all permissions on
+    each directory. Raises OSError if `top` cannot be read, or if a directory is moved during the
+    walk. This call blocks.
     """
     current = os.open(top, os.O_PATH | os.O_DIRECTORY)
     try:
@@ -44,7 +44,9 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
                 left, current = current, _open("..", current)
                 os.close(left)
                 if not os.path.samestat(os.fstat(current), levels[-1].status):
-                    raise OSError(errno.ESTALE, "a directory in it was moved", str(top))
+                    raise OSError(
+                        errno.ESTALE, "a subdirectory was moved during the walk", str(top)
+                    )
                 yield Entry(current, name, True)
                 continue
             name, is_directory = levels[-1].waiting.pop()
@@ -64,9 +66,10 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
 
 
 def remove_tree(path: Path) -> bool:
-    """Remove a directory, also its read-only parts; returns whether it is gone. Blocks.
+    """Remove a directory, including read-only parts, and return whether it is gone.
 
-    What is mounted below it stays, as does what cannot be removed, and a `path` that is a link.
+    Mounts below it are left in place, as are entries that cannot be removed and a `path` that is a
+    symlink. This call blocks.
     """
     with contextlib.suppress(OSError):
         for parent, name, is_directory in () if path.is_symlink() else walk(path, unlock=True):
@@ -91,7 +94,9 @@ def _read(directory: int, name: str, unlock: bool) -> _Level:
 
 
 def _mount_id(descriptor: int) -> int:
-    """The device does not reveal a bind mount, but is all that gVisor and WSL 1 have."""
+    """Return the mount ID of a descriptor. Falls back to the device number, which does not reveal
+    bind mounts, on gVisor and WSL 1.
+    """
     path = f"/proc/self/fdinfo/{descriptor}"
     try:
         with open(path, "rb", buffering=0) as info:

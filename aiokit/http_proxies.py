@@ -15,7 +15,9 @@ _Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
 def proxy_for(url: str, environment: Mapping[str, str]) -> str | None:
-    """The proxy's URL, or None for a direct connection. Raises ValueError if it is unusable."""
+    """Return the proxy's URL, or None to connect directly. Raises ValueError for an unusable
+    proxy.
+    """
     target = urlsplit(url)
     variable = f"{target.scheme.upper()}_PROXY"
     proxy = _lookup(environment, variable)

@@ -20,9 +20,9 @@ from aiohttp import web
 from podling.aiokit.tasks import TaskSet
 
 HEAD_SECONDS = 30.0
-"""Until the other server has answered the request."""
+"""Seconds to wait for the other server's response to an upgrade request."""
 REFUSAL_MAX = 64 << 10
-"""Bytes that are read of the body of a refusal."""
+"""Most bytes to read from the body of a response that refuses the upgrade."""
 PIECE = 64 << 10
 
 HOP_HEADERS = ("upgrade", "connection")
@@ -34,7 +34,7 @@ PASSED_HEADERS = (
     "sec-websocket-accept",
     "x-stream-protocol-version",
 )
-"""Lower case: what the two ends of an upgrade say to each other."""
+"""The headers, in lower case, that an intermediary forwards between the two ends of an upgrade."""
 
 
 class UpgradeError(Exception):
@@ -43,7 +43,7 @@ class UpgradeError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """Both directions of a connection with a single owner."""
+    """The reader and writer of one connection, which has a single owner."""
 
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
@@ -51,14 +51,14 @@ class Connection:
 
 @dataclass(frozen=True, slots=True)
 class Upgrade:
-    """The other server's answer. Its owner closes the connection."""
+    """The other server's response to an upgrade request. The caller must close the connection."""
 
     status: int
     connection: Connection
     headers: Mapping[str, str] = field(default_factory=dict)
-    """In lower case, of PASSED_HEADERS."""
+    """The response headers that are in PASSED_HEADERS, in lower case."""
     body: str = ""
-    """Of a refusal: any status but 101."""
+    """The response body if the upgrade was refused, that is, for any status but 101."""
 
     @property
     def accepted(self) -> bool:
@@ -66,13 +66,15 @@ class Upgrade:
 
 
 def is_upgrade(headers: Mapping[str, str]) -> bool:
-    """Whether a request, whose headers are in lower case, wants another protocol."""
+    """Whether a request asks for a protocol upgrade. The header names must be in lower case."""
     words = {word.strip().lower() for word in headers.get("connection", "").split(",")}
     return "upgrade" in words and bool(headers.get("upgrade"))
 
 
 def passed(headers: Mapping[str, str]) -> dict[str, str]:
-    """Those of PASSED_HEADERS; lines of one name are joined, as Go's clients send several."""
+    """Return the headers that are in PASSED_HEADERS, joining the repeated ones that Go clients
+    send.
+    """
     found: dict[str, str] = {}
     for name, value in headers.items():
         lower = name.lower()
@@ -84,7 +86,7 @@ def passed(headers: Mapping[str, str]) -> dict[str, str]:
 async def request(
     method: str, url: str, headers: Mapping[str, str], context: ssl.SSLContext | None = None
 ) -> Upgrade:
-    """Ask for an upgrade; `url` is percent-encoded. Raises UpgradeError."""
+    """Ask a server to upgrade a new connection; `url` is percent-encoded. Raises UpgradeError."""
     parts = urlsplit(url)
     target = f"{parts.path}?{parts.query}" if parts.query else parts.path
     lines = [f"{method} {target} HTTP/1.1", f"Host: {parts.netloc}"]
@@ -107,10 +109,10 @@ async def request(
 
 
 async def accept(request: web.BaseRequest, headers: Mapping[str, str]) -> Connection:
-    """Answer 101 with these headers, and take the connection from aiohttp.
+    """Respond 101 with these headers, and take the connection over from aiohttp.
 
-    The handler returns `Finished` when it has done with the connection. ConnectionError if the
-    client is gone.
+    The handler must return `Finished` when it is done with the connection. Raises ConnectionError
+    if the client is gone.
     """
     transport = request.transport
     if transport is None:
@@ -128,7 +130,9 @@ async def accept(request: web.BaseRequest, headers: Mapping[str, str]) -> Connec
 
 
 class _TakenOver(asyncio.StreamReaderProtocol):
-    """Lets aiohttp know of the end, so that it forgets the connection and cancels its handler."""
+    """The protocol of a connection taken from aiohttp. It tells aiohttp when the connection ends,
+    so that aiohttp forgets it and cancels its handler.
+    """
 
     def __init__(
         self,
@@ -145,7 +149,7 @@ class _TakenOver(asyncio.StreamReaderProtocol):
 
 
 class Finished(web.StreamResponse):
-    """What a handler returns whose connection was taken over: nothing more is written."""
+    """The response that a handler returns after taking over its connection. It writes nothing."""
 
     def __init__(self) -> None:
         super().__init__(status=HTTPStatus.SWITCHING_PROTOCOLS)
@@ -159,7 +163,7 @@ class Finished(web.StreamResponse):
 
 
 async def relay(one: Connection, other: Connection) -> None:
-    """Pass on what comes from either side, until one of them ends; closes both."""
+    """Copy bytes in both directions until either connection ends, then close both."""
     try:
         async with TaskSet("relay") as copies:
             there = copies.spawn(_copy(one.reader, other.writer), name="there")
@@ -171,7 +175,7 @@ async def relay(one: Connection, other: Connection) -> None:
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Until the end of file, or until either connection breaks."""
+    """Copy bytes until the end of file, or until either connection breaks."""
     try:
         while piece := await reader.read(PIECE):
             await send(writer, piece)

@@ -1,7 +1,7 @@
-"""Where identifiers and secrets come from: the only file that may draw them from the system.
+"""Generates random identifiers and secrets. No other file may draw them from the system.
 
-Code that needs one takes an `IdSource` (or a `random.Random`) in the constructor, so that a
-simulation can hand in a seeded one.
+Code that needs one takes an `IdSource` (or a `random.Random`) in its constructor, so that a
+simulation can supply a seeded one.
 """
 
 import random
@@ -27,7 +27,7 @@ def random_u64() -> int:
 
 
 def random_word(length: int) -> str:
-    """A secret of small letters and digits."""
+    """Return a random secret of lowercase letters and digits."""
     return "".join(secrets.choice(string.ascii_lowercase + string.digits) for _ in range(length))
 
 

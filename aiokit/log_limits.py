@@ -17,7 +17,7 @@ class _Budget:
 
 
 class RepeatFilter(logging.Filter):
-    """Lets each line of code log BURST warnings or errors, and then one in REFILL_SECONDS."""
+    """Lets each line of code log BURST warnings or errors, and then one per REFILL_SECONDS."""
 
     def __init__(self, clock: Stopwatch = system_stopwatch) -> None:
         super().__init__()

@@ -1,9 +1,9 @@
-"""One structured log format for every process, a line a record: when, how grave, whose, what.
+"""The log format of every process: one line per record with time, level, source and message.
 
     2026-01-31T12:00:00.123Z INFO    replica-1 podling.controlplane.replica.driver: replica-1 is ...
 
-The process's name stands in every line, so that the logs of a cluster can be merged and sorted. The
-component is the module; the text says what happened to what, and the cause behind a colon.
+Every line has the process's name, so that the logs of a cluster can be merged and sorted. The
+logger's name is the module. A message says what happened to what, with the cause after a colon.
 """
 
 import contextlib
@@ -22,7 +22,7 @@ OLDER_FILES = 2
 _HTTP_ERRORS = "aiohttp.http_exceptions"
 _GRPC = "grpc._cython.cygrpc"
 _LINE_BREAKS = str.maketrans({"\n": "\\n", "\r": "\\r"})
-"""What comes from outside must not look like a record of its own."""
+"""Escapes line breaks, so that outside input cannot pose as a separate log record."""
 
 
 class LineFormatter(logging.Formatter):
@@ -44,10 +44,10 @@ class LineFormatter(logging.Formatter):
 
 
 class RotatingStandardError(logging.StreamHandler[TextIO]):
-    """Logs to standard error, which is the file `path`, and rotates that file.
+    """Logs to standard error, which is redirected to the file `path`, and rotates that file.
 
-    Unlike `logging.handlers.RotatingFileHandler` it moves standard output and error along, so that
-    what libraries print there is rotated too.
+    Unlike `logging.handlers.RotatingFileHandler`, it also points standard output and error at the
+    new file, so that whatever libraries print there is rotated too.
     """
 
     def __init__(self, path: Path, limit: int = FILE_BYTES) -> None:
@@ -62,7 +62,7 @@ class RotatingStandardError(logging.StreamHandler[TextIO]):
         super().emit(record)
 
     def handleError(self, record: logging.LogRecord) -> None:
-        """A full disk costs the record, and no traceback is added to what cannot be written."""
+        """Drop the record without a traceback if the log cannot be written, as on a full disk."""
         if not isinstance(sys.exception(), OSError):
             super().handleError(record)
 
@@ -87,10 +87,10 @@ def configure(
     *,
     rotated: Path | None = None,
 ) -> None:
-    """Send all logging of this process to `outputs` as lines of `LineFormatter`.
+    """Send all logging of this process to `outputs`, formatted by `LineFormatter`.
 
-    An output is `stderr`, `stdout`, or the path of a file, which is added to. `rotated` is the file
-    that standard error is redirected to, if it is to be rotated. Raises OSError.
+    An output is `stderr`, `stdout`, or the path of a file to append to. `rotated` is the file that
+    standard error is redirected to, if it should be rotated. Raises OSError.
     """
     handlers = [_handler(output, rotated) for output in outputs]
     for handler in handlers:
@@ -104,7 +104,7 @@ def configure(
 
 
 def _without_traceback(record: logging.LogRecord) -> bool:
-    """A client that does not speak HTTP, such as one of gRPC at a port for HTTP, is no defect."""
+    """Log malformed HTTP, such as gRPC sent to an HTTP port, as a warning without a traceback."""
     error = record.exc_info[1] if record.exc_info else None
     # By its name: most processes that log have no need to import aiohttp.
     if type(error).__module__ == _HTTP_ERRORS:
@@ -114,7 +114,7 @@ def _without_traceback(record: logging.LogRecord) -> bool:
 
 
 def _is_answerable(record: logging.LogRecord) -> bool:
-    """Not so for a client that has gone before its answer was written, which is no defect."""
+    """Filter out gRPC's error about a client that left before its response was written."""
     error = record.exc_info[1] if record.exc_info else None
     return (type(error).__module__, type(error).__name__) != (_GRPC, "ExecuteBatchError")
 

@@ -1,9 +1,9 @@
-"""How late the event loop comes to what is due: the first sign that something blocks it.
+"""Measures event loop lag, the first sign that something is blocking the loop.
 
     due at 10.0 s       called at 10.00 s       lag 0
     due at 11.0 s       called at 11.06 s       lag 0.06: something ran for 60 ms or longer
 
-A stall as long as the interval is always seen, a shorter one by chance.
+A stall as long as the interval is always seen, a shorter one only by chance.
 """
 
 import asyncio
@@ -13,8 +13,9 @@ from prometheus_client import CollectorRegistry, Histogram
 from podling.aiokit.clock import next_beat
 
 INTERVAL = 1.0
-"""Seconds between two samples: each wakes a process that may have nothing else to do, so they fall
-on the beats on which leases are renewed."""
+"""Seconds between samples. A sample wakes a process that may be idle, so samples are aligned with
+lease renewals.
+"""
 
 METRICS_NAMESPACE = "podling"
 
@@ -22,7 +23,7 @@ _BUCKETS = (0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0)
 
 
 class LoopLag:
-    """A component: samples the running loop's lag into `podling_event_loop_lag_seconds`."""
+    """The component that records the running loop's lag in `podling_event_loop_lag_seconds`."""
 
     def __init__(
         self,
@@ -35,7 +36,7 @@ class LoopLag:
         self._interval = interval
         self._lag = Histogram(
             "event_loop_lag_seconds",
-            "How late the event loop called what was due.",
+            "Delay between the due time of a timer and its callback.",
             namespace=namespace,
             buckets=_BUCKETS,
             registry=registry,

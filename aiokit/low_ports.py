@@ -1,7 +1,8 @@
-"""Ports below 1024 for an ordinary user, who may not bind them.
+"""Maps ports below 1024 to higher ones for a user who is not allowed to bind them.
 
-At the loopback addresses of pods and Services such a port is 10000 higher: 80 is at 10080. Every
-part of Podling that binds or connects there translates, so manifests and programs still say 80.
+On the loopback addresses of pods and Services, such a port is shifted up by 10000, so 80 becomes
+10080. Every part of Podling that binds or connects there translates, so manifests and programs
+still say 80.
 """
 
 import functools
@@ -12,12 +13,16 @@ HIGH_PORT_OFFSET = 10_000
 
 
 def is_cluster_loopback(address: str) -> bool:
-    """Whether it can be of a cluster in loopback mode; 127.0.0.0/16 is the machine's."""
+    """Whether a loopback-mode cluster may use this address: 127.0.0.0/8 except the machine's own
+    127.0.0.0/16.
+    """
     return address.startswith("127.") and not address.startswith("127.0.")
 
 
 def actual_port(address: str, port: int) -> int:
-    """Where `port` of `address` really is."""
+    """Return the port to really use for `address`: `port`, or the shifted one if it cannot be
+    bound.
+    """
     if 0 < port < PRIVILEGED_BELOW and is_cluster_loopback(address) and _is_denied(port):
         return port + HIGH_PORT_OFFSET
     return port

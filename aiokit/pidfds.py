@@ -1,4 +1,4 @@
-"""PID file descriptors: references to processes that stay right when a pid is used again.
+"""PID file descriptors: references to processes that stay valid even if the PID is reused.
 
 The system calls are made directly. Python has no pidfd_getfd(2), and a Python that was built
 against old kernel headers, as conda's is, lacks `os.pidfd_open` and `signal.pidfd_send_signal`
@@ -15,12 +15,12 @@ _syscall = ctypes.CDLL(None, use_errno=True).syscall
 
 
 def pidfd_open(pid: int) -> int:
-    """A descriptor that becomes readable when the process ends."""
+    """Return a descriptor that becomes readable when the process ends."""
     return _call("pidfd_open", pid, 0)
 
 
 def pidfd_send_signal(pidfd: int, number: int) -> None:
-    """Raises ProcessLookupError if the process has ended and been waited for."""
+    """Send a signal to a process. Raises ProcessLookupError if it has exited and been reaped."""
     _call("pidfd_send_signal", pidfd, number, 0, 0)
 
 

@@ -1,13 +1,12 @@
-"""Waking up in time on a machine that is busy with other things.
+"""Asks the Linux CPU scheduler to wake this process promptly on a busy machine.
 
-Who waits for messages needs the processor seldom, but soon. Where many others want it, Linux lets a
-thread that wakes up wait until most of them have had their turn: with fifty of them on two
-processors that is a tenth of a second, for each message, and in all a fiftieth of the time.
+A process that waits for messages needs the CPU rarely, but quickly. When many threads compete,
+Linux makes a waking thread wait until most of them have run: with fifty threads on two CPUs that is
+a tenth of a second per message, and a fiftieth of the time overall. There are two remedies:
 
-* Any process may ask for shorter turns, and gets the first of them earlier; all in all that is no
-  more time than before (Linux 6.12: sched_runtime in sched_setattr(2); earlier kernels take no
-  notice).
-* Who has the privilege may have more of the time (nice(1), CAP_SYS_NICE).
+* Any process may ask for shorter time slices, and then runs sooner without getting more CPU time
+  overall (sched_runtime in sched_setattr(2), Linux 6.12; earlier kernels ignore it).
+* A privileged process may raise its priority to get more CPU time (nice(1), CAP_SYS_NICE).
 """
 
 import contextlib
@@ -17,21 +16,22 @@ import platform
 import struct
 
 NICE = -5
-"""Three times the time of others, when all want it."""
+"""The nice value to ask for. It gives three times the CPU share of other processes under load."""
 SHORT = 500_000
-"""Nanoseconds: most messages are handled in one turn. The kernel gives turns of a fifth of that,
-but each interruption on a busy machine costs what is in the processor's caches."""
+"""The time slice to ask for, in nanoseconds; enough to handle most messages. The kernel allows a
+fifth of this, but on a busy machine each preemption loses the CPU caches.
+"""
 _SET_ATTRIBUTES = {"x86_64": 314, "aarch64": 274}
-"""The number of the system call sched_setattr, for which Python has no function; that of
-sched_getattr is the next one."""
+"""System call number of sched_setattr, which Python does not wrap. sched_getattr is one higher."""
 _ATTRIBUTES = struct.Struct("=IIQiIQQQ")
 """struct sched_attr: size, policy, flags, nice, priority, runtime, deadline, period."""
 
 
 def wake_soon() -> None:
-    """Do both, as far as possible, for the calling thread and those that it starts from now on.
+    """Raise the priority and shorten the time slice of this thread and its future threads, if
+    allowed.
 
-    Who has started the process with another priority than the usual one has decided.
+    The priority is left alone if the process was started with a non-default one.
     """
     if os.getpriority(os.PRIO_PROCESS, 0) == 0:
         with contextlib.suppress(PermissionError):
@@ -40,7 +40,7 @@ def wake_soon() -> None:
 
 
 def shorten_turns() -> int:
-    """Returns how long they are now, in nanoseconds; 0 if the kernel knows no such wishes."""
+    """Ask for short time slices. Return the granted length in nanoseconds, or 0 if unsupported."""
     number = _SET_ATTRIBUTES.get(platform.machine())
     if number is None or os.sched_getscheduler(0) != os.SCHED_OTHER:
         return 0

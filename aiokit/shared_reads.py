@@ -1,4 +1,4 @@
-"""Concurrent reads of the same thing, made as one without making any of them stale."""
+"""Coalesces concurrent reads of the same key without giving any caller a stale result."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable
@@ -14,20 +14,23 @@ class _Readers(Generic[V]):
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     count: int = 0
     begun: int = 0
-    """Reads so far."""
+    """Number of reads started so far."""
     last: tuple[int, V] | None = None
-    """The number of the last one that succeeded, and its result."""
+    """The sequence number and result of the last successful read."""
 
 
 class SharedReads(Generic[K, V]):
-    """One read of a key at a time; all who arrive during it share the next."""
+    """Runs one read per key at a time. Callers that arrive during a read share the next one."""
 
     def __init__(self, read: Callable[[K], Awaitable[V]]) -> None:
         self._read = read
         self._readers: dict[K, _Readers[V]] = {}
 
     async def get(self, key: K) -> V:
-        """The result of a read that began after this call; not to be changed. Raises its errors."""
+        """Return the result of a read that began after this call, or raise that read's error.
+
+        The result is shared and must not be modified.
+        """
         readers = self._readers.setdefault(key, _Readers())
         too_early = readers.begun
         readers.count += 1

@@ -13,9 +13,9 @@ VARIABLE = "NOTIFY_SOCKET"
 
 
 class SystemdNotifier:
-    """A component, to be started last: says that the process serves, and when it begins to stop.
+    """The component that tells systemd when the process is ready and when it stops. Start it last.
 
-    Without a service manager that wants to know, it does nothing.
+    It does nothing unless a service manager has asked for notifications.
     """
 
     name = "service-notice"
@@ -23,8 +23,11 @@ class SystemdNotifier:
     def __init__(
         self, address: str | None = None, *, ready: Callable[[], Awaitable[bool]] | None = None
     ) -> None:
-        """`address`: a path, or @ and an abstract name; None: as the environment has it. `ready`
-        returns when the process serves, if that is later than its start; False: never."""
+        """`address` is a socket path, or @ and an abstract name (default: from the environment).
+
+        Pass `ready` if the process becomes ready some time after it starts. It returns True once
+        the process is serving, or False if it never will.
+        """
         self._address = os.environ.get(VARIABLE, "") if address is None else address
         self._ready = ready
         self._tasks = TaskSet(self.name)

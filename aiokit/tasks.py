@@ -1,7 +1,7 @@
-"""The one way to start a task: named, owned, its death noticed.
+"""Starts every task with a name and an owner, so that its failure is noticed.
 
-The event loop holds tasks weakly and nothing reads the exception of a forgotten one; both lose work
-silently. So every task belongs to a `TaskSet`, whose owner closes it.
+The event loop holds only weak references to tasks, and nothing reads the exception of a forgotten
+one; both lose work silently. So every task belongs to a `TaskSet`, which its owner closes.
 """
 
 import asyncio
@@ -18,13 +18,12 @@ OnDeath = Callable[[str, BaseException], None]
 
 
 class TaskSet:
-    """The tasks of one owner.
+    """The asyncio tasks of one owner.
 
-    A task that ends with an exception is logged with its name, and reported to `on_death` if given
-    (a component passes what stops the process). To be cancelled is not a death; to end of a
-    cancellation that was not requested is one: gRPC raises such where a call has ended.
-    `close()` cancels what still runs and waits for it; used as an asynchronous context manager,
-    leaving closes.
+    A task that ends with an exception is logged with its name and reported to `on_death`, if given
+    (components pass a callback that stops the process). A requested cancellation is not a failure,
+    but a CancelledError that nobody requested is: gRPC raises one when a call has ended. `close()`
+    cancels the remaining tasks and waits for them, as does leaving an `async with` block.
     """
 
     def __init__(self, owner: str, on_death: OnDeath | None = None) -> None:

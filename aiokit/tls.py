@@ -1,22 +1,24 @@
-"""TLS to servers whose certificates others have issued: webhooks, identity providers, clusters.
+"""Client TLS for servers with third-party certificates: webhooks, identity providers, clusters.
 
-Those certificates were made for clients in Go, so they are verified by the rules of crypto/x509,
-whatever this Python's defaults are. From 3.13 on Python refuses certificates without key
-identifiers or key usage; before it, a chain had to end in a self-signed root.
+Those certificates were made for Go clients, so they are verified by the rules of crypto/x509,
+whatever this Python's defaults are. From 3.13 on, Python refuses certificates without key
+identifiers or key usage; before that, a chain had to end in a self-signed root.
 """
 
 import ssl
 from pathlib import Path
 
 GRPC_HANDSHAKE_SECONDS = 20.0
-"""For servers of the gRPC library: as long as its clients wait. Its own limit would keep a peer
-without a certificate, and some 64 KiB for it, for two minutes."""
+"""Handshake timeout for gRPC servers, equal to that of gRPC clients. The library's default would
+keep a peer without a certificate, and about 64 KiB for it, for two minutes.
+"""
 
 
 def verifying_context(*, cafile: Path | str = "", cadata: str = "") -> ssl.SSLContext:
-    """Trusts each of these PEM certificates; without any, the host's authorities.
+    """Return a TLS context that trusts these PEM certificates (default: the system's trust store).
 
-    Chain, validity and host name are checked. Raises OSError if they cannot be read or parsed.
+    The chain, validity period and host name are checked. Raises OSError if the certificates cannot
+    be read or parsed.
     """
     context = ssl.create_default_context(cafile=cafile or None, cadata=cadata or None)
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT

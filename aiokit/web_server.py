@@ -1,7 +1,7 @@
-"""An aiohttp application on a port that anyone may reach.
+"""Serves an aiohttp application on a port that untrusted clients can reach.
 
-aiohttp's own `TCPSite` keeps any number of connections, for as long as their peers like. Here those
-that have not authenticated are bounded, as `anonymous_peers` describes.
+aiohttp's own `TCPSite` keeps any number of connections for as long as their peers like. Here,
+unauthenticated connections are limited as described in `anonymous_peers`.
 """
 
 import ssl
@@ -20,13 +20,15 @@ class WebServer:
 
     def __init__(self, runner: web.AppRunner) -> None:
         self.anonymous = AnonymousPeers()
-        """The application tells it who has authenticated."""
+        """The unauthenticated connections. The application reports here which have
+        authenticated.
+        """
         self._runner = runner
         self._acceptor: Acceptor | None = None
         runner.app.middlewares.insert(0, self._note_request)
 
     async def start(self, address: str, port: int, context: ssl.SSLContext | None) -> int:
-        """Listen, on any free port for 0, and return the port. Raises OSError."""
+        """Start listening and return the port; port 0 picks a free one. Raises OSError."""
         await self._runner.setup()
         assert self._runner.server is not None
         listener = listen(address, port, BACKLOG)

@@ -1,5 +1,5 @@
-"""What every component knows about Kubernetes: kinds, selectors, patches, client, informer, queue.
+"""The Kubernetes library of all components: kinds, selectors, patches, client, informer, queue.
 
-It never serves anything and imports nothing of Podling but `aiokit`. The test to apply: would a
-scheduler, a controller, a node agent and a proxy all want this file?
+It serves nothing and imports no Podling package but `aiokit`. A file belongs here if a scheduler, a
+controller, a kubelet and a proxy could all use it.
 """

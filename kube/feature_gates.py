@@ -1,7 +1,8 @@
-"""Fields behind feature gates that are off, which an API server drops from what it is sent.
+"""The fields behind disabled feature gates, which the API server drops from incoming objects.
 
-These are the gates that kube-apiserver 1.37 has off by default, but for ContainerStopSignals, which
-the kubelet implements. Source: the markers `+featureGate` in k8s.io/api, and `kube_features.go`.
+These are the gates that kube-apiserver 1.37 has off by default, except for ContainerStopSignals,
+which the kubelet implements. Source: the markers `+featureGate` in k8s.io/api, and
+`kube_features.go`.
 """
 
 _FILE_OWNERS = (
@@ -60,4 +61,4 @@ def _by_type() -> dict[str, dict[str, str]]:
 
 
 DISABLED_FIELDS = _by_type()
-"""Name of a type -> its field -> the gate."""
+"""Maps a type name to its gated fields, and each field to the name of its gate."""

@@ -1,8 +1,8 @@
-"""The kinds of Kubernetes: what a client needs to know to find their objects.
+"""The Kubernetes kinds, with the group, version and resource name that locate their objects.
 
-The rows come from `data/kinds.json`, which scripts/generate_kube.py makes; the names below are for
-code that deals with one kind in particular. Custom kinds are the same records, made at run time.
-What an API server needs besides (schema, storage, columns, rules) is its own.
+The rows come from `data/kinds.json`, which scripts/generate_kube.py generates. The constants below
+are for code that deals with one particular kind. Custom kinds are the same records, created at run
+time. The API server keeps its own further details: schema, storage, columns and rules.
 """
 
 import pkgutil
@@ -16,18 +16,20 @@ from msgspec import Struct, StructMeta
 from podling.compat import old_names
 
 _PATH_SAFE = ":@!$&'()*+,;=~"
-"""RFC 3986 lets these stand in a path segment; RBAC names such as `system:node` need the colon."""
+"""Characters that RFC 3986 allows in a path segment. RBAC names such as `system:node` need the
+colon.
+"""
 
 
 class _KindType(StructMeta):
-    """A Struct's constructor belongs to its metaclass, which `podling.compat` extends."""
+    """The metaclass of `Kind`. It owns the Struct's constructor, which `podling.compat` extends."""
 
 
 class Kind(Struct, frozen=True, cache_hash=True, metaclass=_KindType):
-    """One kind in one version."""
+    """One version of a Kubernetes kind, with its resource name and scope."""
 
     group: str
-    """Empty for the core group."""
+    """The API group; empty for the core group."""
     version: str
     kind: str
     plural: str
@@ -68,7 +70,9 @@ class Kind(Struct, frozen=True, cache_hash=True, metaclass=_KindType):
 
 
 def rows() -> Mapping[str, Any]:
-    """`apps/v1 Deployment` -> {plural, namespaced, verbs, subresources}, of every built-in kind."""
+    """Return every built-in kind as `apps/v1 Deployment` -> {plural, namespaced, verbs,
+    subresources}.
+    """
     text = pkgutil.get_data("podling.kube.data", "kinds.json")
     if text is None:
         raise FileNotFoundError("kube/data/kinds.json is missing: run scripts/generate_kube.py")
@@ -85,7 +89,9 @@ def _kind(name: str, row: Mapping[str, Any]) -> Kind:
 _BUILT_IN = {name: _kind(name, row) for name, row in rows().items()}
 BUILT_IN = tuple(_BUILT_IN.values())
 STORED = tuple(_BUILT_IN[name] for name, row in rows().items() if "delete" in row["verbs"])
-"""Those that have objects; the others are only created, such as SubjectAccessReview."""
+"""The built-in kinds whose objects are stored, unlike create-only kinds such as
+SubjectAccessReview.
+"""
 
 
 def find(group: str, version: str, plural: str) -> Kind | None:

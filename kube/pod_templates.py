@@ -1,4 +1,4 @@
-"""Whether two pod templates mean the same, although different releases have stored them.
+"""Compares pod templates for equivalence, even if different releases stored them.
 
 A stored template gets the current defaults whenever its object is written, while its copies in
 ReplicaSets and ControllerRevisions may stay as they are. A new copy also loses the fields of

@@ -1,8 +1,8 @@
-"""Reading Kubernetes' protobuf bodies: `k8s\\0` envelopes in, the same objects as JSON dicts out.
+"""Decodes Kubernetes protobuf bodies (`k8s\\0` envelopes) into JSON dicts.
 
-Every Go program that uses a typed client sends these, kubectl and helm among them. An envelope is
+Every Go program that uses a typed client sends these, including kubectl and Helm. An envelope is
 the four bytes `k8s\\0` and a `runtime.Unknown` message: apiVersion and kind, then the object's own
-message as bytes. The dict is what Go's JSON encoder would have made of the decoded struct.
+message as bytes. The dict is what Go's JSON encoder would produce from the decoded struct.
 
 Source: the protobuf encoding guide, and apimachinery's `runtime/serializer/protobuf`.
 """
@@ -27,11 +27,11 @@ _INTEGER, _BOOLEAN, _MAP, _INLINE = Op.INTEGER, Op.BOOLEAN, Op.MAP, Op.INLINE
 
 
 _SMALL = 16
-"""Fields of an envelope or of an entry of a map, which have four at most."""
+"""Most fields accepted in an envelope or a map entry. Valid ones have at most four."""
 
 
 class ProtobufError(ValueError):
-    """Not an envelope, cut short, malformed, or of a kind that is not known here."""
+    """The body is not a protobuf envelope, is truncated or malformed, or has an unknown kind."""
 
 
 def decode(body: bytes) -> Object:
@@ -108,7 +108,7 @@ def _fields(data: bytes, at: int, end: int) -> list[tuple[int, bytes]]:
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:
-    """An unsigned number of seven bits a byte, least first; returns it and where it ends."""
+    """Decode an unsigned varint, and return it with the offset after it."""
     byte = data[at]
     if byte < 128:
         return byte, at + 1
@@ -126,7 +126,7 @@ def _varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def _skip(data: bytes, at: int, wire: int) -> int:
-    """Where a value of that wire type ends."""
+    """Return the offset after a value of this wire type."""
     match wire:
         case 0:
             return _varint(data, at)[1]
@@ -201,7 +201,7 @@ _DELIMITED = frozenset(
 
 
 def _rare(data: bytes, at: int, stop: int, out: Object, step: protobuf_table.Step) -> None:
-    """The less frequent delimited fields."""
+    """Decode one of the less common length-delimited fields into `out`."""
     op, key, type_name, keep_zero = step
     if op is _MAP:
         entry_key, entry_value = _entry(data, at, stop, type_name)
@@ -219,7 +219,7 @@ def _rare(data: bytes, at: int, stop: int, out: Object, step: protobuf_table.Ste
 
 
 def _number(data: bytes, at: int, out: Object, step: protobuf_table.Step) -> int:
-    """A double, or one item of a list of numbers; returns where it ends."""
+    """Decode a double, or one item of a list of numbers, into `out`; return the offset after it."""
     op, key, type_name, keep_zero = step
     if op is Op.DOUBLE:
         (double,) = struct.unpack_from("<d", data, at)
@@ -240,7 +240,7 @@ def _signed(value: int) -> int:
 
 
 def _entry(data: bytes, at: int, end: int, type_name: str) -> tuple[str, Any]:
-    """One pair of a map; a part that is missing is empty."""
+    """Decode one map entry. A missing key or value is empty."""
     parts = dict(_fields(data, at, end))
     key = parts.get(1, b"").decode()
     value = parts.get(2, b"")
@@ -252,7 +252,9 @@ def _entry(data: bytes, at: int, end: int, type_name: str) -> tuple[str, Any]:
 
 
 def _any_message(data: bytes, at: int, end: int, name: str) -> Any:
-    """A message; one of those with a JSON form of their own may be None, which is left out."""
+    """Decode any message. One with a special JSON form may give None, which the caller leaves
+    out.
+    """
     special = _SPECIAL.get(name)
     if special is None:
         return _message(data, at, end, name)
@@ -276,7 +278,7 @@ def _seconds(data: bytes) -> tuple[int, int]:
 
 
 def _time(data: bytes, _: str) -> str | None:
-    """Go's zero time is null."""
+    """Decode a Time. Go's zero time becomes None."""
     seconds, _nanos = _seconds(data)
     return timestamps.format_time(seconds) if data and seconds else None
 
@@ -298,7 +300,7 @@ def _int_or_string(data: bytes, name: str) -> int | str:
 
 
 def _raw(data: bytes, _: str) -> Any:
-    """JSON, or an envelope of its own, in field 1."""
+    """Decode the raw bytes in field 1, which hold JSON or a nested envelope."""
     raw = b"".join(value for number, value in _fields(data, 0, len(data)) if number == 1)
     if not raw:
         return None
@@ -310,7 +312,7 @@ def _items(data: bytes, name: str) -> list[Any]:
 
 
 def _schema_or(data: bytes, name: str) -> Any:
-    """A schema where there is one, else the alternative: a truth value or a list."""
+    """Decode a union of a schema with a boolean or a list, preferring the schema."""
     parts = _message(data, 0, len(data), name)
     return next(
         (parts[key] for key in ("schema", "jSONSchemas", "property", "allows") if key in parts),

@@ -1,9 +1,9 @@
-"""How each message of the generated table is read: tag -> step, made on first use.
+"""Builds a decoding plan for each protobuf message from the generated table, on first use.
 
-The table says of each field: number -> [JSON name, `one`|`list`|`map`, type, flags]. The type is a
-protobuf scalar or a message's name; of a map it is that of the values. The flags tell what Go's
-JSON encoder does, which the wire cannot: `p` a pointer, so that present and zero differ; `o` left
-out of JSON when empty; `i` the message's fields stand in the parent's object.
+The table maps each field number to [JSON name, `one`|`list`|`map`, type, flags]. The type is a
+protobuf scalar or a message name; for a map it is the type of the values. The flags describe Go's
+JSON encoding, which the wire format cannot: `p` is a pointer, so present and zero differ; `o` is
+omitted from JSON when empty; `i` has the message's fields inlined in the parent object.
 """
 
 import pkgutil
@@ -24,14 +24,14 @@ _PARTIAL_MESSAGES = {
         "2": ("items", "list", _PARTIAL_OBJECT, ""),
     },
 }
-"""Forms of every kind, which the published definitions do not have."""
+"""The partial metadata messages, which any kind can take but the published definitions lack."""
 
 _VARINT, _FIXED64, _LENGTH = 0, 1, 2
 _INTEGERS = ("int32", "int64", "bool")
 
 
 class Op(IntEnum):
-    """What to do with a field's bytes."""
+    """The operation that decodes a field's bytes."""
 
     STRING = 1
     MESSAGE = 2
@@ -48,19 +48,19 @@ class Op(IntEnum):
 
 
 class Step(NamedTuple):
-    """How one field is read."""
+    """The instructions for decoding one field."""
 
     op: Op
     name: str
-    """In JSON."""
+    """The field's JSON name."""
     type_name: str
-    """A message, or the scalar a list or map holds."""
+    """The message name, or the scalar type that a list or map holds."""
     keep_zero: bool
-    """A scalar that is zero is written to JSON."""
+    """Whether a zero scalar is still written to JSON."""
 
 
 Plan = dict[int, Step]
-"""By tag: field number and wire type."""
+"""The decoding steps of a message by tag, which is the field number and wire type."""
 
 
 @cache
@@ -73,7 +73,9 @@ def _table() -> dict[str, dict[str, Any]]:
 
 
 def message_of(api_version: str, kind: str) -> str | None:
-    """The message that a kind's bytes are. DeleteOptions come under any version."""
+    """Return the name of a kind's protobuf message, or None. DeleteOptions exists in every
+    version.
+    """
     if kind == "APIVersions":  # `/api` names none.
         api_version = api_version or "v1"
     if kind == "DeleteOptions":
@@ -85,14 +87,14 @@ def message_of(api_version: str, kind: str) -> str | None:
 
 
 def fields_of(message: str) -> Mapping[str, Sequence[str]]:
-    """Number -> [JSON name, shape, type, flags]. Raises KeyError as `plan` does."""
+    """Return a message's fields as number -> [JSON name, shape, type, flags]. Raises KeyError."""
     found: Mapping[str, Sequence[str]] | None = _PARTIAL_MESSAGES.get(message)
     return found if found is not None else _table()["messages"][message]
 
 
 @cache
 def plan(message: str) -> Plan:
-    """Raises KeyError for a message the table does not have."""
+    """Return the decoding plan of a message. Raises KeyError if the table does not have it."""
     steps: Plan = {}
     for number, (name, shape, type_name, flags) in fields_of(message).items():
         op, wire = _op(shape, type_name, flags)

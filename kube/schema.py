@@ -1,9 +1,8 @@
-"""Check an object against its type, and describe types to clients.
+"""Checks objects against their built-in types, and describes those types in OpenAPI.
 
-`check` does to freshly parsed JSON what a typed decoder does on its way into a struct: it finds
-values of the wrong type, drops nulls, unknown fields and those of disabled feature gates, brings
-quantities and times into their canonical form; then it looks for required fields and for values
-outside an enumeration.
+`check` does to freshly parsed JSON what Go's typed decoder does. It finds values of the wrong type;
+drops nulls, unknown fields and fields of disabled feature gates; and canonicalizes quantities and
+times. Then it looks for missing required fields and for values outside an enumeration.
 """
 
 import binascii
@@ -20,7 +19,9 @@ from podling.kube.objects.meta import Object
 from podling.kube.schema_table import Field, Form, Type
 
 _Path = tuple[Any, str | int] | None
-"""Where the walker is: (the parent's path, name or index). Made into text only for a finding."""
+"""A position in the object as (parent's path, name or index). It is formatted only for a
+finding.
+"""
 
 _STRING, _STRUCT, _LIST, _MAP = Form.STRING, Form.STRUCT, Form.LIST, Form.MAP
 _INTEGER, _BOOLEAN, _QUANTITY, _TIME = Form.INTEGER, Form.BOOLEAN, Form.QUANTITY, Form.TIME
@@ -45,7 +46,7 @@ _MAY_BE_LEFT_OUT = frozenset(
         ("io.k8s.api.storage.v1.CSINodeSpec", "drivers"),
     }
 )
-"""Required by the published definitions, though kube-apiserver takes objects without them."""
+"""Fields that the published definitions require but kube-apiserver does not."""
 _CRD_TYPES = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1"
 _SCHEMA_TYPE = f"{_CRD_TYPES}.JSONSchemaProps"
 _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
@@ -61,15 +62,15 @@ _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
     "io.k8s.api.storage.v1.TokenRequest": {"audience": str},
     f"{_CRD_TYPES}.CustomResourceDefinitionVersion": {"served": bool, "storage": bool},
 }
-"""Required too, but Go decodes a missing one as its zero value, which is valid."""
+"""Required fields that may be missing, because Go decodes them to a zero value that is valid."""
 _DROPPED_MAX = 20
-"""Dropped fields that are named."""
+"""Most dropped fields that warnings name."""
 _IRREGULAR = frozenset({_SCHEMA_TYPE, *_ZERO_IF_LEFT_OUT, *DISABLED_FIELDS})
 
 
 @dataclass(slots=True)
 class GatedField:
-    """A field of a disabled feature gate that an object had."""
+    """A field that an object set although its feature gate is disabled."""
 
     gate: str
     path: str
@@ -80,22 +81,23 @@ class GatedField:
 
 @dataclass(slots=True)
 class Findings:
-    """What `check` found."""
+    """The errors, unknown fields and dropped fields that `check` found in an object."""
 
     errors: list[FieldError] = field(default_factory=list)
     unknown: list[str] = field(default_factory=list)
-    """Paths of unknown fields. Whether they matter is the request's `fieldValidation`."""
+    """Paths of unknown fields. The request's `fieldValidation` decides whether they are errors."""
     dropped: tuple[str, ...] = ()
     """Warnings about the fields of disabled feature gates."""
     keep_empty: bool = False
-    """Leave null, empty and gated fields where they are, though they are not stored."""
+    """Whether to leave null, empty and gated fields in place, although they are not stored."""
     root: str = ""
     """The type of the whole object."""
     gated: list[GatedField] = field(default_factory=list)
     """The fields that were dropped."""
 
     def excuse(self, stored: "Findings") -> None:
-        """Accept in an update what the stored object has too, which another release wrote.
+        """Drop the findings that the stored object also has, since another release may have written
+        it.
 
         As upstream does, the fields of a disabled feature gate stay if the stored object uses it.
         """
@@ -113,7 +115,9 @@ class Findings:
 
     @property
     def type_errors(self) -> list[FieldError]:
-        """Those that make the object unreadable: a bad request rather than an invalid object."""
+        """The errors of wrongly typed values, which make a bad request rather than an invalid
+        object.
+        """
         return [error for error in self.errors if error.reason == TYPE_INVALID]
 
 
@@ -123,15 +127,17 @@ def type_of(kind: Kind) -> str:
 
 
 def type_named(api_version: str, kind: str) -> str | None:
-    """The type of any body, kinds that are never stored included: `Scale`, `Binding`."""
+    """Return the type name of any request body, including unstored kinds such as `Scale`, or
+    None.
+    """
     return schema_table.type_names().get((api_version, kind))
 
 
 def check(type_or_kind: str | Kind, obj: Any, *, keep_empty: bool = False) -> Findings:
-    """Check an object and bring it, in place, into the form that is stored.
+    """Check an object and normalize it, in place, to the form that is stored.
 
     Required fields are not demanded below `status`, where upstream fills them with zero values.
-    `keep_empty` is for configurations to apply, which own what they set to zero or null.
+    `keep_empty` is for apply configurations, which own the fields that they set to zero or null.
     """
     name = type_of(type_or_kind) if isinstance(type_or_kind, Kind) else type_or_kind
     findings = Findings(keep_empty=keep_empty, root=name)
@@ -148,7 +154,9 @@ def check(type_or_kind: str | Kind, obj: Any, *, keep_empty: bool = False) -> Fi
 
 
 def _drop_gated(findings: Findings) -> None:
-    """Gated fields have been decoded, so their types count, but nothing else about them."""
+    """Remove the gated fields. Their type errors are kept, because Go decodes them, but no
+    others.
+    """
     for each in findings.gated:
         each.value = each.holder.pop(each.name, None)
     gated = {each.path for each in findings.gated}
@@ -172,7 +180,9 @@ def _dropped_texts(gated: list[GatedField]) -> tuple[str, ...]:
 
 
 def unknown_field_texts(findings: Findings) -> list[str]:
-    """As upstream words them, for `strict decoding error: …` and for Warning headers."""
+    """Return upstream's messages for the unknown fields, for strict decoding errors and
+    warnings.
+    """
     return [f'unknown field "{path}"' for path in findings.unknown]
 
 
@@ -209,7 +219,9 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
 
 
 def _irregular(kind: Type, obj: Object, path: _Path, findings: Findings) -> None:
-    """What kube-apiserver does to a type beyond its published definition."""
+    """Apply kube-apiserver's special handling of a type that its published definition does not
+    show.
+    """
     if disabled := DISABLED_FIELDS.get(kind.name):
         for name in disabled:
             if obj.get(name) is not None and not findings.keep_empty:
@@ -222,7 +234,9 @@ def _irregular(kind: Type, obj: Object, path: _Path, findings: Findings) -> None
 
 
 def _nested_schemas(obj: Object, path: _Path, findings: Findings) -> None:
-    """Keywords of a definition's schema that are unions, which the table knows as any value."""
+    """Check the union-typed keywords of a CRD schema, which the type table allows to be
+    anything.
+    """
     for word, other in (("items", list), ("additionalProperties", bool)):
         value = obj.get(word)
         if value is None or type(value) is other is bool:
@@ -299,7 +313,7 @@ def _map(rule: Field, values: Any, path: _Path, findings: Findings, strict: bool
 
 
 def _item(rule: Field, value: Any, path: _Path, findings: Findings, strict: bool) -> Any:
-    """Of a list or a map, where Go reads null as the zero value."""
+    """Check a list item or map value. Go reads null there as the zero value."""
     if value is None:
         if rule.form in (Form.TIME, Form.MICRO_TIME):
             return None
@@ -308,7 +322,9 @@ def _item(rule: Field, value: Any, path: _Path, findings: Findings, strict: bool
 
 
 def _special(form: Form, value: Any, path: _Path, findings: Findings) -> Any:
-    """The forms that are not plain JSON types."""
+    """Check a value that is not a plain JSON type, such as a quantity, and return its canonical
+    form.
+    """
     good = True
     match form:
         case Form.QUANTITY:
@@ -350,7 +366,7 @@ def _time(form: Form, value: Any, path: _Path, findings: Findings) -> Any:
 
 
 def _bytes(value: Any, path: _Path, findings: Findings) -> Any:
-    """Base64 as Go reads and writes it: line breaks are passed over, and are not written.
+    """Check and canonicalize base64 as Go does: line breaks are ignored and removed.
 
     Errors do not contain the value, which may be a secret.
     """
@@ -377,7 +393,9 @@ def _string_error(rule: Field, value: Any, path: _Path, findings: Findings) -> N
 
 
 def _type_error(findings: Findings, path: _Path, value: Any) -> None:
-    """Names the type that was found, not a text or an object, which may be a secret."""
+    """Record a type error. It names the type found but no string or object, which may be a
+    secret.
+    """
     message = unmarshal_errors.text(findings.root, _steps(path), value)
     findings.errors.append(FieldError(_text(path), TYPE_INVALID, message))
 
@@ -391,7 +409,7 @@ def _steps(path: _Path) -> list[str | int]:
 
 
 def _text(path: _Path) -> str:
-    """`spec.containers[0].image`, `metadata.labels[app]`."""
+    """Format a path like `spec.containers[0].image` or `metadata.labels[app]`."""
     text = ""
     for step in _steps(path):
         if isinstance(step, int):
@@ -419,7 +437,7 @@ def openapi_components(root_types: Iterable[str]) -> dict[str, Object]:
 
 
 def _openapi(schema: Object, references: list[str]) -> Object:
-    """A copy with references spelled out; the names referred to are added to `references`."""
+    """Return a copy of the schema with full `$ref` paths, and add their targets to `references`."""
     result: Object = {}
     for key, value in schema.items():
         match key:

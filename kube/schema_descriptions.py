@@ -1,8 +1,8 @@
-"""What the types of Kubernetes and their fields are for, in upstream's words: `kubectl explain`.
+"""Loads upstream's descriptions of Kubernetes types and fields, for `kubectl explain`.
 
-They are as large as all the rest that is known of the types, so they are not a part of Podling:
-they are read from the package `kubernetes-validate` where that is installed (the extra `explain`),
-each time that documents are made of them, and not kept.
+They are as large as all other type information together, so Podling does not ship them. They are
+read from the package `kubernetes-validate`, if it is installed (the extra `explain`), each time
+OpenAPI documents are built, and are not kept in memory.
 """
 
 import importlib.util
@@ -20,7 +20,7 @@ Descriptions = Mapping[str, Mapping[str, Any]]
 
 
 def load() -> Descriptions:
-    """Those of the newest version that is there; none if the package is not installed."""
+    """Return the descriptions of the newest installed version; empty if the package is missing."""
     # Finding a package, other than importing it, runs none of its code.
     found = importlib.util.find_spec(PACKAGE)
     folders = (found and found.submodule_search_locations) or ()
@@ -32,5 +32,5 @@ def load() -> Descriptions:
 
 
 def _version(file: Path) -> list[int]:
-    """Of a folder such as `v1.37.0-local`."""
+    """Return the Kubernetes version of a file from its directory name, such as `v1.37.0-local`."""
     return [int(part) for part in file.parent.name.removeprefix("v").split("-")[0].split(".")]

@@ -16,12 +16,12 @@ import orjson
 
 OpenApi = dict[str, Any]
 AnyOpenApi = Mapping[str, Any]
-"""One that is only read: a definition's schema, too."""
+"""A read-only OpenAPI schema, which may also be a CRD's."""
 
 _PREFIX = "io.k8s.apimachinery.pkg."
 _RAW_EXTENSION = f"{_PREFIX}runtime.RawExtension"
 _FREE = frozenset({_RAW_EXTENSION, f"{_PREFIX}apis.meta.v1.FieldsV1"})
-"""Objects whose fields are not known. Others of which none is listed have none."""
+"""Free-form types. Any other type without listed fields is empty."""
 
 
 _EMPTY_IS_A_VALUE = {"io.k8s.api.autoscaling.v2.HPAScalingRules": {"policies"}}
@@ -29,7 +29,7 @@ _EMPTY_IS_A_VALUE = {"io.k8s.api.autoscaling.v2.HPAScalingRules": {"policies"}}
 
 
 class Form(IntEnum):
-    """What a field's JSON looks like."""
+    """The JSON form of a field's value."""
 
     STRING = 1
     STRUCT = 2
@@ -44,7 +44,7 @@ class Form(IntEnum):
     TIME = 9
     MICRO_TIME = 10
     BYTES = 11
-    """Base64."""
+    """A base64 string."""
     NUMBER = 12
     FREE = 13
     """An object of unknown fields, such as a RawExtension."""
@@ -65,46 +65,48 @@ _PLAIN = {
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One field of a type, or what a list or a map consists of."""
+    """The type and merge rules of one field, or of the items of a list or the values of a map."""
 
     form: Form
     type_name: str = ""
-    """Of a STRUCT."""
+    """The name of a STRUCT's type."""
     item: "Field | None" = None
-    """Of a LIST or a MAP."""
+    """The type of a LIST's items or a MAP's values."""
     enum: frozenset[str] | None = None
-    """The values a STRING may have; the empty text, which means unset, is always one."""
+    """The values that a STRING may have. The empty string, which means unset, is always allowed."""
     bits: int = 64
-    """Of an INTEGER, sign included."""
+    """The width of an INTEGER in bits, including the sign."""
     list_type: str = ""
     """`map`, `set`, `atomic` or empty."""
     list_map_keys: tuple[str, ...] = ()
     map_type: str = ""
-    """Of a STRUCT, a MAP or a FREE object: `atomic`, `granular`, or empty, which is what its type
-    says, or granular."""
+    """`atomic` or `granular`, for a STRUCT, MAP or FREE object. If empty, the type's own setting
+    applies, or else granular.
+    """
     default: Any = None
-    """What a key of a list's items means where it is left out."""
+    """The value that a list item's key field has when it is left out."""
     always: bool = False
-    """Go's objects have this struct, list or map even where it is empty, so that no one comes to
-    own it by filling it."""
+    """Whether Go's objects have this struct, list or map even when it is empty, so that no manager
+    comes to own it by filling it.
+    """
     patch_strategies: frozenset[str] = frozenset()
-    """`merge`, `replace`, `retainKeys`."""
+    """The strategic merge patch strategies: any of `merge`, `replace` and `retainKeys`."""
     patch_merge_key: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Type:
-    """A named type."""
+    """A named struct type and its fields."""
 
     name: str
     fields: Mapping[str, Field]
     required: tuple[str, ...]
     map_type: str = ""
-    """`atomic` if no manager owns a part of such an object."""
+    """`atomic` if such an object is always owned as a whole."""
     omitempty: frozenset[str] = frozenset()
-    """Fields that Go's objects do not have where they are empty, zero or false."""
+    """The fields that Go omits when they are empty, zero or false."""
     preserve_unknown_fields: bool = False
-    """Fields that the type does not name are kept, as a custom resource may ask for."""
+    """Whether undeclared fields are kept, as a CRD may ask."""
 
 
 Find = Callable[[str], Type]
@@ -121,7 +123,9 @@ def _table() -> dict[str, Any]:
 
 
 def openapi_types() -> dict[str, OpenApi]:
-    """Every type as the table has it: OpenAPI without descriptions, `$ref` a bare type name."""
+    """Return every type in the table, as OpenAPI without descriptions and with bare names in
+    `$ref`.
+    """
     types: dict[str, OpenApi] = _table()["types"]
     return types
 
@@ -153,7 +157,7 @@ def zero_values(name: str) -> Mapping[str, Any]:
 
 
 def finder(types: Mapping[str, AnyOpenApi]) -> Find:
-    """`find`, over these types besides the built-in ones."""
+    """Return a lookup function like `find` that also knows these types."""
     known = {**openapi_types(), **types}
     return cache(lambda name: _type(known, name) if name in types else find(name))
 
@@ -194,7 +198,7 @@ def _field(types: Mapping[str, AnyOpenApi], schema: AnyOpenApi, required: bool =
 
 
 def _reference(types: Mapping[str, AnyOpenApi], name: str, schema: AnyOpenApi) -> Field:
-    """A field of a named type, which is not always a struct."""
+    """Return the Field for a reference to a named type, which is not always a struct."""
     if name in _SPECIAL:
         return Field(_SPECIAL[name], default=schema.get("default"))
     target = types[name]

@@ -1,9 +1,9 @@
-"""What Go's JSON decoder says of a value that has the wrong type. Pure.
+"""Builds the error that Go's JSON decoder gives for a value of the wrong type. Pure.
 
     json: cannot unmarshal number into Go struct field EnvVar.spec.env.value of type string
 
-Clients know these texts. They name the innermost struct, and the path from the root without the
-numbers of items and the keys of maps.
+Clients know these messages. They name the innermost struct, and the path from the root without list
+indexes and map keys.
 """
 
 from collections.abc import Iterable
@@ -26,7 +26,9 @@ _TYPES = {
 
 
 def text(root: str, steps: Iterable[str | int], value: Any) -> str:
-    """`root`: the type of the whole object; `steps`: names, numbers of items, keys as `[key]`."""
+    """Return the message. `root` is the object's type; `steps` are field names, indexes and
+    `[key]`s.
+    """
     rule, struct, names = Field(Form.STRUCT, root), _short(root), list[str]()
     for step in steps:
         if isinstance(step, int) or step.startswith("["):

@@ -20,14 +20,14 @@ from podling.kube.schema_table import Form
 
 
 class _Plan(NamedTuple):
-    """What to do with a struct. It leads only to the types that have something to fill in."""
+    """The zero values to add to one struct type. It descends only into types that have some."""
 
     scalars: tuple[tuple[str, Any], ...]
     """Fields with their zero values; None for pointers and times."""
     collections: tuple[str, ...]
     structs: tuple[str, ...]
     below: tuple[tuple[str, Form, "_Plan"], ...]
-    """Fields that are structs, or lists or maps of them."""
+    """The fields to descend into: structs, or lists or maps of them."""
 
 
 def fill(type_name: str, obj: Object, only: Iterable[str] | None = None) -> None:
@@ -37,7 +37,9 @@ def fill(type_name: str, obj: Object, only: Iterable[str] | None = None) -> None
 
 @cache
 def empty(type_name: str) -> Object:
-    """The object in which nothing is set. It is shared, and must not be changed."""
+    """Return the object of this type in which nothing is set. It is shared and must not be
+    modified.
+    """
     obj: Object = {}
     fill(type_name, obj)
     return obj
@@ -83,9 +85,10 @@ def _partial_plan(type_name: str, only: tuple[str, ...]) -> _Plan:
 
 
 def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Plan:
-    """`is_checked`: `schema.check` demands the required strings here, as it does outside `status`.
+    """Build the plan for a type.
 
-    Leaving those out keeps the walk away from most lists, such as a container's `volumeMounts`.
+    `is_checked` says that `schema.check` demands the required strings here, as it does outside
+    `status`. Skipping those keeps the walk out of most lists, such as a container's `volumeMounts`.
     """
     kind, zeros = schema_table.find(type_name), schema_table.zero_values(type_name)
     scalars = tuple(

@@ -1,4 +1,4 @@
-"""What a relay needs to know of where its clients go."""
+"""The interfaces through which a relay chooses endpoints and connects to them."""
 
 import socket
 from collections.abc import Callable, Mapping, Sequence
@@ -21,7 +21,7 @@ PortMap = Mapping[tuple[str, int, str], int]
 
 @dataclass(frozen=True, slots=True)
 class Outbound:
-    """How a relay connects to endpoints."""
+    """The source sockets and port mappings that a relay uses to connect to endpoints."""
 
     sources: SourceSockets
     ports: PortMap = field(default_factory=dict)
@@ -31,7 +31,9 @@ class Outbound:
         return host, self.ports.get((host, port, protocol), port)
 
     def source(self, kind: int, client: str, called: str, endpoint: str) -> socket.socket | None:
-        """As `sources`; `called` is the address that the client has connected to."""
+        """Return the socket to connect from, or None for an ordinary one. `called` is the address
+        that the client connected to.
+        """
         found = self.sources(kind, client, endpoint)
         outside = "." in called and not called.startswith("127.")
         if found is None and outside and is_cluster_loopback(endpoint):
@@ -41,16 +43,18 @@ class Outbound:
 
 
 class Destinations(Protocol):
-    """The endpoints behind one listener; `now` is seconds of the event loop's clock."""
+    """Chooses among the endpoints behind one listener. `now` is the event loop's time in
+    seconds.
+    """
 
     def order(self, client: str, now: float) -> Sequence[Address]:
-        """The endpoints to try for a new connection or flow, best first; maybe none."""
+        """Return the endpoints to try for a new connection or flow, best first; may be empty."""
 
     def connected(self, client: str, endpoint: Address, now: float) -> None:
-        """The client was given this endpoint."""
+        """Record that the client was connected to this endpoint."""
 
     def timed_out(self, endpoint: Address, now: float) -> None:
-        """The endpoint neither accepted nor refused a connection in time."""
+        """Record that the endpoint neither accepted nor refused a connection in time."""
 
     def __contains__(self, endpoint: Address) -> bool:
         """Whether a UDP flow may stay with this endpoint."""
@@ -58,7 +62,7 @@ class Destinations(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class OneDestination:
-    """`Destinations` without a choice."""
+    """`Destinations` with a single fixed endpoint."""
 
     endpoint: Address
 
@@ -66,10 +70,10 @@ class OneDestination:
         return (self.endpoint,)
 
     def connected(self, client: str, endpoint: Address, now: float) -> None:
-        """There is nothing to remember."""
+        """Do nothing: a single endpoint needs no session affinity."""
 
     def timed_out(self, endpoint: Address, now: float) -> None:
-        """There is no other to prefer."""
+        """Do nothing: there is no other endpoint to prefer."""
 
     def __contains__(self, endpoint: Address) -> bool:
         return endpoint == self.endpoint

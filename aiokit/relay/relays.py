@@ -16,7 +16,7 @@ log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 65536
 KEEPALIVE_SECONDS = 300
-"""Of silence, after which the kernel checks that a client is still there."""
+"""Seconds of silence after which the kernel probes whether a client is still there."""
 
 #: `close()` stops listening.
 Serving = asyncio.Server | UdpRelay
@@ -28,10 +28,11 @@ class _Refusal(asyncio.Protocol):
 
 
 class Relays:
-    """Those of one component.
+    """All relayed connections of one component.
 
-    A flood leaves the process most of its descriptors, and other listeners a share: each gets at
-    most three quarters of the connections that the others have left.
+    The number of connections is limited so that a flood leaves the process most of its descriptors
+    and leaves room for other listeners: each listener gets at most three quarters of the
+    connections that the others are not using.
     """
 
     def __init__(self, owner: str, connections_max: int = CONNECTIONS_MAX) -> None:
@@ -44,7 +45,7 @@ class Relays:
     async def serve(
         self, listener: socket.socket, destinations: Destinations, outbound: Outbound
     ) -> Serving:
-        """Relay what arrives at a non-blocking TCP or UDP listener, which the result owns."""
+        """Relay the traffic of a non-blocking TCP or UDP listener. The result owns the listener."""
         if listener.type == socket.SOCK_DGRAM:
             return UdpRelay(listener, destinations, outbound)
         own: set[ClientSide] = set()
@@ -58,7 +59,7 @@ class Relays:
             nonlocal warned
             if len(own) >= 3 * (self._connections_max - len(self._clients)):
                 if not warned:
-                    log.warning("%s has %d connections; more are reset", address, len(own))
+                    log.warning("%s has %d connections; resetting new ones", address, len(own))
                 warned = True
                 return _Refusal()
             client = ClientSide(destinations, outbound, self._dials, ended)
@@ -72,7 +73,7 @@ class Relays:
         return await loop.create_server(accept, sock=listener, backlog=BACKLOG)
 
     async def close(self) -> None:
-        """Reset the connections that are under way. Close the listeners first."""
+        """Reset all open connections. Close the listeners before calling this."""
         for client in list(self._clients):
             client.abort()
         await self._dials.close()

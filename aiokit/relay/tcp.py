@@ -1,10 +1,10 @@
-"""Carries one TCP connection from a client to an endpoint, and back.
+"""Relays one TCP connection between a client and an endpoint.
 
-The client is not read before an endpoint has accepted, so that a dial can be tried again on the
-next one with nothing lost. Then each side's bytes are written to the other as they come; a side
-that does not read stops the other from being read (back-pressure by the transports' own limits);
-an end of file is passed on and leaves the other direction open; a reset on one side aborts the
-other, or sockets would pile up half-closed.
+Nothing is read from the client until an endpoint has accepted, so that a failed dial can be retried
+on the next endpoint without losing data. After that, each side's bytes are written to the other as
+they arrive. If one side stops reading, reading from the other is paused (backpressure, using the
+transports' own limits). An end of file is forwarded and leaves the other direction open. A reset on
+one side aborts the other, or half-closed sockets would pile up.
 """
 
 import asyncio
@@ -20,14 +20,20 @@ from podling.aiokit.relay.destinations import Address, Destinations, Outbound
 from podling.aiokit.tasks import TaskSet
 
 DIAL_SECONDS = 2.0
-"""How long one endpoint may take to accept before the next is tried."""
+"""Seconds that an endpoint may take to accept before the next one is tried."""
 LAST_DIAL_SECONDS = 32.0
-"""The same where there is no next. A server whose backlog is full answers a later SYN."""
+"""Dial timeout for the last endpoint. It is longer because a server with a full backlog answers a
+retransmitted SYN.
+"""
 KEEPALIVE = ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 6))
-"""An idle connection to a lost machine ends after 45 s, when that machine's pods are replaced."""
+"""TCP keepalive options that end an idle connection to a lost machine after 45 s, which is when
+that machine's pods are replaced.
+"""
 
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)
-"""socket(7), SO_LINGER: on, zero seconds. A cut answer must not look like a whole one."""
+"""SO_LINGER value that makes close send RST, so that a truncated response does not look
+complete.
+"""
 
 
 def reset(transport: asyncio.Transport) -> None:
@@ -40,7 +46,9 @@ def reset(transport: asyncio.Transport) -> None:
 
 
 def keep_alive(transport: asyncio.Transport) -> None:
-    """A lost machine sends no reset, and the client's own keepalive probes end at the relay."""
+    """Turn on TCP keepalive: a lost machine sends no reset, and the client's own keepalive probes
+    only reach the relay.
+    """
     with contextlib.suppress(OSError):  # It is closed already.
         connection = transport.get_extra_info("socket")
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -74,7 +82,7 @@ class _Side(asyncio.Protocol):
     peer: "_Side | None" = None
     transport: asyncio.Transport | None = None
     _ended = False
-    """Whether its end of file was seen."""
+    """Whether this side has sent an end of file."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
@@ -127,7 +135,9 @@ class ClientSide(_Side):
         self._ended_callback = ended
         self._dial: asyncio.Task[None] | None = None
         self._early = bytearray()
-        """What came before an endpoint was there: uvloop may read once in spite of the pause."""
+        """Bytes received before an endpoint was connected; uvloop may read once despite the
+        pause.
+        """
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)

@@ -1,7 +1,8 @@
-"""Carries datagrams between the clients of one socket and their endpoints.
+"""Relays UDP datagrams between the clients of one socket and their endpoints.
 
-A flow is a client's address and port. It has a connected socket of its own, and keeps its endpoint
-until it is idle or the endpoint is withdrawn or refuses. What cannot be sent at once is dropped.
+A flow is identified by a client's address and port. It has its own connected socket, and keeps its
+endpoint until it goes idle or the endpoint is removed or refuses. A datagram that cannot be sent
+immediately is dropped.
 """
 
 import asyncio
@@ -14,12 +15,14 @@ from podling.aiokit.addresses import family_of
 from podling.aiokit.relay.destinations import Address, Destinations, Outbound
 
 IDLE_SECONDS = 120.0
-"""As conntrack's for a UDP stream. A flow ends after one to two such periods of silence."""
+"""Idle timeout of a flow, as in conntrack. A flow ends after one to two such periods of silence."""
 FLOWS_MAX = 512
-"""Of one listener, so that a flood cannot take all descriptors; the longest silent ends first."""
+"""Most flows per listener, so that a flood cannot use up all descriptors. The flow that has been
+idle longest is dropped first.
+"""
 DATAGRAM_MAX = 65535
 BATCH = 32
-"""Datagrams read from one socket in one turn of the event loop."""
+"""Most datagrams read from one socket in one iteration of the event loop."""
 _IP_PKTINFO = 8
 
 
@@ -29,12 +32,16 @@ class _Flow:
     endpoint: Address
     upstream: socket.socket
     reply_from: list[tuple[int, int, bytes]]
-    """Ancillary data: a listener on all addresses must reply from the one that was called."""
+    """Ancillary data for replies: a wildcard listener must reply from the address that was
+    called.
+    """
     active: bool = True
 
 
 class UdpRelay:
-    """Serves a bound, non-blocking socket from now until `close`, which closes it."""
+    """Relays the datagrams of a bound, non-blocking socket until `close`, which closes the
+    socket.
+    """
 
     def __init__(
         self, listener: socket.socket, destinations: Destinations, outbound: Outbound

@@ -1,7 +1,8 @@
-"""Carries out what `ownership` decides: every controller with children takes and gives them here.
+"""Adopts and releases an owner's child objects, as `ownership` decides.
 
-Before the first child is adopted, a live GET confirms that the owner exists: with a stale cache an
-owner that is gone would adopt, and garbage collection would delete the child.
+Before the first child is adopted, a live GET confirms that the owner exists. With a stale cache, a
+deleted owner would otherwise adopt the child, and garbage collection would then delete it.
+
 Source: kube-controller-manager's ControllerRefManager and RecheckDeletionTimestamp.
 """
 
@@ -17,9 +18,9 @@ from podling.kube.objects.meta import Object
 async def claim_children(
     client: Client, kind: Kind, owner: Object, children: Informer
 ) -> list[Object]:
-    """The children of `owner`, which is of `kind`, after adopting and releasing.
+    """Adopt and release children of `owner`, an object of `kind`, and return those it now controls.
 
-    Raises SelectorError if the owner's selector cannot be read, NotFound if the owner is gone.
+    Raises SelectorError if the owner's selector is invalid, and NotFound if the owner is gone.
     """
     selector = ownership.selector(owner)
     claims = ownership.claim(owner, selector, indexes.candidates(children, owner, selector))
@@ -43,7 +44,7 @@ async def _confirm(client: Client, kind: Kind, owner: Object) -> None:
 
 
 async def _patch(client: Client, kind: Kind, child: Object, patch: Object) -> Object | None:
-    """None if the child is gone."""
+    """Patch a child and return it, or None if it is gone."""
     try:
         return await client.patch(kind, meta.name(child), patch, meta.namespace(child))
     except NotFound:

@@ -1,6 +1,6 @@
-"""Many requests of one kind, begun carefully: 1, then 2, 4, 8 … at a time.
+"""Sends many similar requests in slow-start batches of 1, 2, 4, 8 and so on.
 
-If the first fails (a quota, a bad template), it was one request and not five hundred.
+If they fail, because of a quota or a bad template, that costs one request and not five hundred.
 Source: kube-controller-manager's slowStartBatch.
 """
 
@@ -16,15 +16,17 @@ T = TypeVar("T")
 Failure = ApiError | TransportError
 FAILURES = (ApiError, TransportError)
 IN_FLIGHT = 64
-"""Requests at a time: an API server in the same process works on all before anything else."""
+"""Most concurrent requests. An API server in the same process handles them all before other
+work.
+"""
 
 
 async def slow_start(
     items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str
 ) -> Failure | None:
-    """Do `act` for each item, in growing batches, until a batch has a failure; returns it.
+    """Call `act` for each item in doubling batches, and return the first failure, if any.
 
-    Items after that batch are not begun.
+    Items after a failed batch are not attempted.
     """
     start, size = 0, 1
     while start < len(items):

@@ -1,4 +1,4 @@
-"""What every controller works with."""
+"""The client, informers, Event recorder, clock and rng that every controller works with."""
 
 from dataclasses import dataclass, replace
 from random import Random
@@ -10,13 +10,13 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 
 FIRST_RETRY = 0.05
-"""Seconds before a key that failed is tried again; doubles."""
+"""Seconds before the first retry of a failed key. The delay doubles with each failure."""
 LAST_RETRY = 30.0
 
 
 @dataclass(frozen=True, slots=True)
 class ControllerContext:
-    """Shared by the controllers of one process."""
+    """The dependencies shared by the controllers of one process."""
 
     client: Client
     informers: InformerFactory
@@ -25,7 +25,7 @@ class ControllerContext:
     rng: Random
 
     def named(self, component: str) -> "ControllerContext":
-        """The same for one of the controllers, whose Events tell who records them."""
+        """Return a copy of the context whose Events name `component` as their source."""
         return replace(self, recorder=self.recorder.named(component))
 
     def backoff(self) -> Backoff:

@@ -1,4 +1,4 @@
-"""The wiring that controllers share: informers, subscriptions, work queue.
+"""The base class of controllers, which wires up informers, subscriptions and the work queue.
 
     class JobController(Controller):
         def __init__(self, context: ControllerContext, workers: int) -> None:
@@ -6,8 +6,8 @@
 
         async def reconcile(self, key: str) -> Result: ...
 
-`reconcile` gets the key of an owner when the owner changes, or something that it controls or might
-adopt. What else concerns it is named by `also`.
+`reconcile` is called with an owner's key when the owner changes, or an object that it controls or
+might adopt. Use `also` to add other objects that affect it.
 """
 
 from abc import ABC, abstractmethod
@@ -30,7 +30,7 @@ from podling.kube.objects.meta import Object
 
 
 class Controller(ABC):
-    """A component: reconciles the keys of the objects of one kind."""
+    """The base of a component that reconciles the objects of one kind, by key."""
 
     def __init__(
         self,
@@ -41,7 +41,9 @@ class Controller(ABC):
         workers: int = 1,
         name: str = "",
     ) -> None:
-        """`name`: for a kind that several controllers reconcile; the kind's own if empty."""
+        """`name` defaults to the kind's name. Set it if several controllers reconcile the same
+        kind.
+        """
         self.name = name or kind.kind.lower()
         self.kind = kind
         self.context = context
@@ -55,7 +57,7 @@ class Controller(ABC):
             children.add_index(CONTROLLER_INDEX, by_controller)
             self.also(children, self._owners_of)
         self._superseded: dict[str, str] = {}
-        """By key, the resourceVersion that `write_status` has replaced."""
+        """By key, the stale resourceVersion that `write_status` has replaced."""
         self._reconciler = Reconciler(
             self.name, self._reconcile_current, context.backoff(), workers=workers
         )
@@ -66,19 +68,25 @@ class Controller(ABC):
         """Move the current state towards the desired state of the object; see `Reconciler`."""
 
     def concerns(self, owner: Object) -> bool:
-        """Whether a change of `owner` itself needs `reconcile`; for kinds of which few do."""
+        """Whether a change of `owner` itself needs a reconcile. Override it if few objects of the
+        kind do.
+        """
         return True
 
     def pace(self, key: str, objects: int) -> None:
-        """See `Reconciler.pace`; what an owner controls is counted without this."""
+        """Call `Reconciler.pace`. The objects that an owner controls are counted without this."""
         self._reconciler.pace(key, objects)
 
     def also(self, informer: Informer, relate: Relate) -> None:
-        """Before the start: reconcile the keys that `relate` names when an object changes."""
+        """When an object of `informer` changes, reconcile the keys that `relate` returns. Call
+        before start.
+        """
         self._relations.append((informer, relate))
 
     def observe(self, informer: Informer, subscriber: Callable[[str], None]) -> None:
-        """Before the start: call `subscriber` with the key of each object that changes."""
+        """Call `subscriber` with the key of each changed object of `informer`. Call this before
+        start.
+        """
         self._observed.append((informer, subscriber))
 
     async def start(self) -> None:
@@ -99,7 +107,8 @@ class Controller(ABC):
         await self._reconciler.stop()
 
     async def write_status(self, owner: Object, status: Object) -> bool:
-        """Write it if it has changed; returns whether it had. Raises ApiError or TransportError.
+        """Write the status if it has changed, and return whether it had. Raises ApiError or
+        TransportError.
 
         The owner is not reconciled again until the cache shows the write, since a status may be
         the only record of what was done.
@@ -125,7 +134,9 @@ class Controller(ABC):
         return await self.reconcile(key)
 
     def _owners_of(self, child: Object) -> list[str]:
-        """The key of the owner that controls `child`, or of those that might adopt it."""
+        """Return the key of the owner that controls `child`, or the keys of those that might adopt
+        it.
+        """
         controller = meta.controller_of(child)
         if controller is not None:
             if not _is_of(controller, self.kind):

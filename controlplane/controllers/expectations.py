@@ -1,15 +1,16 @@
-"""Creates and deletes that this controller requested and its cache does not show yet. Pure.
+"""Tracks the creates and deletes that a controller has sent but its cache does not show yet. Pure.
 
-Without them a controller that reads a cache from before its own writes would create too many. For
-one owner, with `create a`, `create b`, `delete c` expected:
+Without this, a controller that reads a cache from before its own writes would create too many
+objects. For one owner, with `create a`, `create b` and `delete c` expected:
 
     cache shows a             b, c pending
     cache shows c deleting    b pending
     cache loses b             none: it was created, and deleted by another client
 
-What never shows up (its event was lost in a relist) expires after `timeout` seconds.
-Source: client-go's UIDTrackingControllerExpectations; names are chosen before the create here, so
-that an event that overtakes the answer is recognised.
+An expectation whose event was lost in a relist expires after `timeout` seconds.
+
+Source: client-go's UIDTrackingControllerExpectations. Here names are chosen before the create, so
+that an event that arrives before the response is recognized.
 """
 
 from dataclasses import dataclass, field
@@ -23,26 +24,26 @@ TIMEOUT = 30.0
 @dataclass(slots=True)
 class _Pending:
     creates: dict[str, float] = field(default_factory=dict)
-    """Key -> when it is given up."""
+    """The time at which each expected create expires, by the object's key."""
     deletes: dict[str, float] = field(default_factory=dict)
 
 
 class Expectations:
-    """By owner; all times are of one steady clock."""
+    """The pending creates and deletes of each owner. All times are on one monotonic clock."""
 
     def __init__(self, timeout: float = TIMEOUT) -> None:
         self._timeout = timeout
         self._pending: dict[str, _Pending] = {}
         self._owners: dict[str, str] = {}
-        """Key of an expected object -> its owner."""
+        """The owner of each expected object, by the object's key."""
 
     def expect_create(self, owner: str, key: str, now: float) -> None:
-        """Call before the create."""
+        """Expect an object to appear. Call this before sending the create."""
         self._of(owner).creates[key] = now + self._timeout
         self._owners[key] = owner
 
     def expect_delete(self, owner: str, key: str, now: float) -> None:
-        """Call before the delete."""
+        """Expect an object to be deleted. Call this before sending the delete."""
         self._of(owner).deletes[key] = now + self._timeout
         self._owners[key] = owner
 
@@ -50,14 +51,14 @@ class Expectations:
         return key in self._owners
 
     def give_up(self, key: str) -> None:
-        """The write failed."""
+        """Drop the expectation for an object whose write failed."""
         if (owner := self._owners.pop(key, None)) is not None:
             pending = self._of(owner)
             pending.creates.pop(key, None)
             pending.deletes.pop(key, None)
 
     def observe(self, key: str, obj: Object | None) -> None:
-        """The cache shows this of an object now."""
+        """Record the state in which the cache now shows an object; None if it is gone."""
         owner = self._owners.get(key)
         if owner is None:
             return
@@ -69,9 +70,10 @@ class Expectations:
             del self._owners[key]
 
     def pending(self, owner: str, now: float) -> float:
-        """0 if the cache shows all that was done for `owner`; else seconds until the next time-out.
+        """Return 0 if the cache shows all writes for `owner`, or else the seconds until one
+        expires.
 
-        The owner is to be reconciled again then: no event will come for a write that was lost.
+        The owner must be reconciled again then, because no event will come for a lost write.
         """
         pending = self._pending.get(owner)
         if pending is None:
@@ -87,7 +89,7 @@ class Expectations:
         return 0.0
 
     def forget(self, owner: str) -> None:
-        """The owner is gone."""
+        """Drop all expectations of a deleted owner."""
         pending = self._pending.pop(owner, None)
         if pending is not None:
             for key in (*pending.creates, *pending.deletes):

@@ -1,7 +1,7 @@
-"""Creates and deletes that happen once, even if the cache lags or a response is lost.
+"""Makes creates and deletes happen exactly once, even if the cache lags or a response is lost.
 
-A write whose outcome is unknown is repeated as it was, for the same name or uid. While the outcome
-stays unknown it is expected to have happened, so that nothing else is written in its place.
+A write whose outcome is unknown is repeated unchanged, for the same name or UID. While the outcome
+stays unknown, it is assumed to have happened, so that nothing else is written in its place.
 """
 
 import asyncio
@@ -21,9 +21,10 @@ RETRIES = 4
 
 
 class ExpectedWrites:
-    """Of one controller, to objects of one kind. `observe` must be subscribed to their informer.
+    """Sends and tracks one controller's creates and deletes of one kind.
 
-    `owner` is always the key that the controller reconciles.
+    `observe` must be subscribed to that kind's informer. `owner` is always the key being
+    reconciled.
     """
 
     def __init__(self, context: ControllerContext, kind: Kind) -> None:
@@ -37,23 +38,25 @@ class ExpectedWrites:
             self._expectations.observe(key, self._informer.view(key))
 
     def behind(self, owner: str) -> float:
-        """0 if the informer shows all that was written for `owner`; call it before reading that.
+        """Return 0 if the informer shows all writes for `owner`. Call this before reading the
+        informer.
 
-        Otherwise the seconds after which to reconcile again, unless an object changes sooner.
+        Otherwise return the seconds after which to reconcile again, unless an object changes
+        sooner.
         """
         return self._expectations.pending(owner, _now())
 
     def forget(self, owner: str) -> None:
-        """The owner is gone."""
+        """Drop the expectations of a deleted owner."""
         self._expectations.forget(owner)
 
     async def create(self, owner: str, obj: Object) -> None:
-        """`obj` has its name already. Raises ApiError or TransportError."""
+        """Create an object, which must already have its name. Raises ApiError or TransportError."""
         self._expectations.expect_create(owner, meta.key(obj), _now())
         await self._write(meta.key(obj), lambda: self._context.client.create(self._kind, obj))
 
     async def delete(self, owner: str, obj: Object) -> None:
-        """Raises ApiError or TransportError, but not NotFound."""
+        """Delete an object. Raises ApiError or TransportError, but not NotFound."""
 
         async def delete() -> None:
             with suppress(NotFound):
@@ -77,7 +80,10 @@ class ExpectedWrites:
     async def _repeat(
         self, key: str, request: Callable[[], Awaitable[object]], failure: Failure
     ) -> None:
-        """A refusal proves nothing now: the first attempt may be what used up a quota."""
+        """Retry a write whose outcome is unknown.
+
+        A refusal now does not prove that it failed: the first attempt may be what used up a quota.
+        """
         backoff = self._context.backoff()
         for _ in range(RETRIES):
             await asyncio.sleep(backoff.next())

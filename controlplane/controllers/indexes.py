@@ -1,8 +1,8 @@
-"""The indexes that controllers share on the informers.
+"""The informer indexes that controllers share.
 
-Informers are shared too, with the scheduler for one, so the names say whose they are; and the
-functions stand here once, since an informer knows an index by its function. What is found
-through them are views (`Informer.view`), which are not to be written to.
+Informers are also shared with other components, such as the scheduler, so the index names have a
+prefix. Each function is defined once, because an informer identifies an index by its function.
+Lookups return views (`Informer.view`), which must not be modified.
 """
 
 from functools import partial
@@ -21,17 +21,17 @@ SELECTOR_INDEX = "controllers/selector"
 
 
 def by_namespace(obj: Object) -> list[str]:
-    """The index NAMESPACE_INDEX."""
+    """Index an object by its namespace (NAMESPACE_INDEX)."""
     return [meta.namespace(obj)]
 
 
 def by_node(pod: Object) -> list[str]:
-    """The index NODE_INDEX: pods by the node that they are bound to, "" if to none."""
+    """Index a pod by the name of its node, or "" if it is not bound (NODE_INDEX)."""
     return [pod_state.node_name(pod)]
 
 
 def by_controller(obj: Object) -> list[str]:
-    """The index CONTROLLER_INDEX: by namespace and the controller's uid, empty if there is none.
+    """Index an object by namespace and its controller's UID, which may be empty (CONTROLLER_INDEX).
 
     A controller is in the namespace of its dependents: references across namespaces do not count.
     """
@@ -40,13 +40,13 @@ def by_controller(obj: Object) -> list[str]:
 
 
 def by_label(obj: Object) -> list[str]:
-    """The index LABEL_INDEX: by namespace, alone and with each label."""
+    """Index an object by its namespace, alone and combined with each label (LABEL_INDEX)."""
     namespace = meta.namespace(obj)
     return [namespace, *[f"{namespace}/{key}={text}" for key, text in meta.labels(obj).items()]]
 
 
 def by_selector(obj: Object) -> list[str]:
-    """The index SELECTOR_INDEX: by all labels that `spec.selector` requires; see `may_select`."""
+    """Index an object by each label that its `spec.selector` requires (SELECTOR_INDEX)."""
     written = (obj.get("spec") or {}).get("selector") or {}
     is_map = all(isinstance(value, str) for value in written.values())  # as that of a Service
     required = written if is_map else written.get("matchLabels") or {}
@@ -55,14 +55,16 @@ def by_selector(obj: Object) -> list[str]:
 
 
 def may_select(informer: Informer, obj: Object) -> list[Object]:
-    """The objects whose selectors require a label that `obj` has, or none; by SELECTOR_INDEX."""
+    """Return the objects that might select `obj`: their selectors require one of its labels, or
+    none.
+    """
     if not len(informer):
         return []
     return informer.views(informer.keys_by_any(SELECTOR_INDEX, by_label(obj)))
 
 
 def selected(informer: Informer, namespace: str, selector: LabelSelector) -> list[Object]:
-    """The objects of a namespace that match, by LABEL_INDEX."""
+    """Return the objects in a namespace that match `selector`, using LABEL_INDEX."""
     required = [
         f"{namespace}/{each.key}={min(each.values)}"
         for each in selector.requirements
@@ -101,6 +103,8 @@ def siblings(informer: Informer, obj: Object) -> list[Object]:
 
 
 def candidates(informer: Informer, owner: Object, selector: LabelSelector) -> list[Object]:
-    """What `ownership.claim` need look at: the objects of the owner, and orphans that match."""
+    """Return the objects for `ownership.claim` to consider: the owner's own, and matching
+    orphans.
+    """
     orphans = informer.keys_by_index(CONTROLLER_INDEX, _controlled(meta.namespace(owner), ""))
     return controlled_by(informer, owner) + _matching(informer, orphans, selector)

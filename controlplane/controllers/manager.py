@@ -1,10 +1,10 @@
-"""Wiring: which controllers run. They run where the leader is, and their caches everywhere.
+"""The controller manager, which builds the controllers and runs them while this process leads.
 
     elector = LeaderElector(client, election, manager.lead, wall_clock=clock)
 
-Standbys keep the caches warm (`start` asks the informer factory for what most controllers read), so
-that a new leader acts at once. Each term begins with new controllers: nothing that was expected or
-remembered in an earlier term is held true.
+Standbys keep their caches warm (`start` requests the informers that most controllers read), so that
+a new leader can act immediately. Each term starts with new controllers, so no expectation or other
+state carries over from an earlier term.
 """
 
 import asyncio
@@ -91,54 +91,56 @@ class WallTimed(Protocol):
     """A controller that waits for wall times, such as schedules, deadlines and TTLs."""
 
     def clock_jumped(self) -> None:
-        """Compute all waits again."""
+        """Recompute all waits after the wall clock has jumped."""
 
 
 @dataclass(frozen=True, slots=True)
 class ControllerConfig:
-    """Named after kube-controller-manager's flags; all times in seconds."""
+    """The controllers' settings, named after kube-controller-manager's flags. Times are in
+    seconds.
+    """
 
     cluster_cidr: str
-    """The range that nodes' pod networks are cut from, such as `127.7.64.0/18`."""
+    """The CIDR from which nodes' pod CIDRs are allocated, such as `127.7.64.0/18`."""
     controllers: str = selection.ALL
-    """Which of them run; see `selection.enabled`."""
+    """The selection of controllers to run; see `selection.enabled`."""
     node_cidr_mask_size: int = 24
-    """Length of the prefix of one node's network."""
+    """The prefix length of one node's pod CIDR."""
     load_balancer_pool: str = ""
-    """The range that Services of type LoadBalancer get an address of; empty: they get none."""
+    """The CIDR from which LoadBalancer Services get their addresses. If empty, they get none."""
     node_monitor_grace_period: float = 50.0
-    """How long a node may be silent before it counts as unreachable."""
+    """Time that a node may go without a heartbeat before it counts as unreachable."""
     partitions: bool = False
-    """Whether a node can be cut off and run on, as it can on another machine."""
+    """Whether a node can be cut off but keep running, as it can on another machine."""
     root_ca: str = ""
-    """The certificate (PEM) that every namespace gets in `kube-root-ca.crt`; empty: none."""
+    """The PEM certificate that every namespace gets in `kube-root-ca.crt`; empty for none."""
     service_account_key: bytes = b""
-    """PEM: signs the tokens in Secrets, as the API servers sign others; empty: none are made."""
+    """The API servers' PEM key, used to sign the tokens in Secrets. If empty, none are issued."""
     signing_key: bytes = b""
-    """PEM: the key of `root_ca`, which signs approved certificates; empty: nothing is signed."""
+    """The PEM key of `root_ca`, which signs approved certificates. If empty, nothing is signed."""
     api_server: str = ""
-    """Its URL, for `kube-public/cluster-info`; empty: it is not published."""
+    """The API server's URL for `kube-public/cluster-info`. If empty, that is not published."""
     missing_node_quarantine: float = 40.0
-    """How long the pods of a node that was deleted stay."""
+    """Time for which the pods of a deleted node are kept."""
     terminated_pod_gc_threshold: int = 12_500
-    """How many pods that have ended are kept; 0: all."""
+    """Number of finished pods to keep; 0 keeps all."""
     pod_failure_backoff: float = 10.0
-    """Until a Job replaces its first failed pod; doubles with each further failure."""
+    """Time before a Job replaces its first failed pod. It doubles with each further failure."""
     autoscaler: AutoscalerConfig = field(default_factory=AutoscalerConfig)
     volume_directory: Path | None = None
-    """Holds the volumes of Podling's own drivers; None: none are provisioned."""
+    """The directory for the volumes of Podling's own drivers. If None, none are provisioned."""
     max_endpoints_per_slice: int = 100
     node_autoscaler: NodeAutoscalerConfig | None = None
-    """None: the cluster keeps its nodes."""
+    """The node autoscaler's settings; None turns it off."""
     discovery_period: float = PERIOD
     concurrent_syncs: int = 5
-    """Keys that each controller works on at a time."""
+    """Number of keys that each controller reconciles concurrently."""
     clock_check_period: float = clock_jumps.INTERVAL
-    """How soon a jump of the wall clock is noticed."""
+    """Time between checks for a jump of the wall clock."""
 
 
 class ControllerManager:
-    """`start` warms the caches; `lead` runs the controllers until it is cancelled."""
+    """The controller manager: `start` warms the caches, and `lead` runs the controllers."""
 
     name = "controllers"
 
@@ -149,8 +151,10 @@ class ControllerManager:
         provider: CloudProvider | None = None,
         folders: VolumeFolders | None = None,
     ) -> None:
-        """`provider`: where the nodes run; None: they are not looked after as instances.
-        `folders`: of volumes, if they are not all below `config.volume_directory`."""
+        """`provider` is the cloud provider; without one, nodes are not managed as instances.
+
+        `folders` manages volume directories if they are not all below `config.volume_directory`.
+        """
         self._folders = folders
         self._config = config
         self._provider = provider
@@ -161,16 +165,20 @@ class ControllerManager:
         self._served = ServedKinds(context, kinds.STORED, config.discovery_period)
 
     async def start(self) -> None:
-        """Returns at once; the informer factory itself is started by its owner."""
+        """Request the informers and return immediately. The informer factory is started by its
+        owner.
+        """
         self._build()
         await self._served.start()
 
     async def stop(self) -> None:
-        """Controllers end with `lead`, informers with their factory."""
+        """Stop discovering kinds. The controllers stop with `lead`, and the informers with their
+        factory.
+        """
         await self._served.stop()
 
     async def lead(self) -> None:
-        """Be the one that acts; returns only by being cancelled."""
+        """Run the controllers as the leader, until cancelled."""
         controllers = self._build()
         timed = [each for each in controllers if isinstance(each, WallTimed)]
 
@@ -192,9 +200,9 @@ class ControllerManager:
                 await controller.stop()
 
     def _build(self) -> list[Component]:
-        """The enabled controllers in the order of starting: what others wait for comes first.
+        """Return the enabled controllers in start order, with those that others wait for first.
 
-        Events are recorded under the names that upstream's controllers have there.
+        Each records Events under the name of its upstream counterpart.
         """
         areas = (
             self._identity,

@@ -1,12 +1,12 @@
-"""Which of the objects around are an owner's: claimed by label selector and controller reference.
+"""Decides which objects an owner keeps, adopts and releases, by selector and controller reference.
 
-    controlled by the owner, and selected              mine
+    controlled by the owner, and selected              kept
     controlled by the owner, no longer selected        released (its reference is removed)
     no controller, and selected                        adopted (a reference is added)
     controlled by another owner                        left alone
 
-An owner that is being deleted adopts nothing; an object that is being deleted is neither adopted
-nor released. Pure. Source: kube-controller-manager's ControllerRefManager.
+An owner that is being deleted adopts nothing, and an object that is being deleted is neither
+adopted nor released. Pure. Source: kube-controller-manager's ControllerRefManager.
 """
 
 from collections.abc import Iterable
@@ -20,7 +20,7 @@ from podling.kube.objects.meta import Object
 
 @dataclass(slots=True)
 class Claims:
-    """What an owner makes of the objects in its namespace."""
+    """The objects that an owner keeps, should adopt and should release."""
 
     mine: list[Object] = field(default_factory=list)
     adopt: list[Object] = field(default_factory=list)
@@ -28,9 +28,9 @@ class Claims:
 
 
 def selector(owner: Object) -> LabelSelector:
-    """What an owner selects. Raises SelectorError for what no API server should have accepted.
+    """Return an owner's label selector. Raises SelectorError if it is invalid.
 
-    An empty selector is one: it would make all pods of a namespace the owner's.
+    An empty selector is invalid, because it would claim all pods of the namespace.
     """
     written = (owner.get("spec") or {}).get("selector") or {}
     if owner.get("kind") == kinds.REPLICATION_CONTROLLER.kind:  # older than LabelSelector

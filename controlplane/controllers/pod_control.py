@@ -1,4 +1,4 @@
-"""Pods of an owner: claimed, created, deleted, and never made twice because the cache is behind.
+"""Claims, creates and deletes an owner's pods, without creating duplicates when the cache lags.
 
 Source: kube-controller-manager's RealPodControl and ControllerExpectations.
 """
@@ -21,7 +21,9 @@ from podling.kube.objects.meta import Object
 
 @dataclass(frozen=True, slots=True)
 class EventTexts:
-    """What Events say of one pod; with `{pod}`, `{owner}` and, of failures, `{error}`."""
+    """Templates of the Events about one pod, using `{pod}`, `{owner}` and, for failures,
+    `{error}`.
+    """
 
     created: str = "Created pod: {pod}"
     deleted: str = "Deleted pod: {pod}"
@@ -30,7 +32,7 @@ class EventTexts:
 
 
 class PodControl:
-    """What the controller of owners of one kind does to their pods."""
+    """Claims, creates and deletes pods on behalf of the controller of one kind."""
 
     def __init__(
         self, context: ControllerContext, owner_kind: Kind, texts: EventTexts = EventTexts()
@@ -48,7 +50,9 @@ class PodControl:
         return await adoption.claim_children(self._client, self._kind, owner, self.pods)
 
     async def create(self, owner: Object, pods: Sequence[Object]) -> Failure | None:
-        """Create them in growing batches; returns the first failure. Records an Event for each."""
+        """Create pods in slow-start batches, record an Event for each, and return the first
+        failure.
+        """
 
         async def create(pod: Object) -> None:
             await self._create(owner, pod)
@@ -56,7 +60,7 @@ class PodControl:
         return await batches.slow_start(pods, create, self._kind.kind.lower())
 
     async def delete(self, owner: Object, pods: Sequence[Object]) -> Failure | None:
-        """Delete them concurrently; returns the first failure. Records an Event for each."""
+        """Delete pods concurrently, record an Event for each, and return the first failure."""
 
         async def delete(pod: Object) -> None:
             await self._delete(owner, pod)
@@ -64,9 +68,10 @@ class PodControl:
         return await batches.all_of(pods, delete, self._kind.kind.lower())
 
     def name(self, base: str) -> str:
-        """A new one for a pod: `base` and some characters.
+        """Return a new pod name: `base` with a random suffix.
 
-        Chosen here, so that a pod that shows up before the answer to its creation is recognised.
+        It is chosen here so that a pod whose watch event arrives before the create's response is
+        recognized.
         """
         return generated_names.generate(f"{base}-", self._context.rng)
 
@@ -100,7 +105,7 @@ class PodControl:
 
 
 def pod_from_template(owner: Object, template: Object, name: str) -> Object:
-    """A pod that `owner` controls, as it is to be created."""
+    """Return the pod to create from a template, with `owner` as its controller."""
     metadata: Object = {
         "name": name,
         "namespace": meta.namespace(owner),
@@ -114,7 +119,7 @@ def pod_from_template(owner: Object, template: Object, name: str) -> Object:
 
 
 def _is_namespace_terminating(error: Failure) -> bool:
-    """Nothing can be created in a namespace that is being deleted."""
+    """Whether a create was refused because the namespace is being deleted."""
     return isinstance(error, Forbidden) and any(
         cause.get("reason") == "NamespaceTerminating" for cause in error.causes
     )

@@ -1,6 +1,7 @@
-"""Deletes a pod for reasons of the cluster, and says so in its status, for as long as it holds.
+"""Sets the DisruptionTarget condition on pods that the cluster deletes, and clears stale ones.
 
-A Job's failure policy tells such pods by the condition DisruptionTarget.
+A Job's pod failure policy recognizes such pods by that condition.
+
 Source: the Kubernetes document "Disruptions: Pod disruption conditions".
 """
 
@@ -17,11 +18,13 @@ from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 
 STALE_SECONDS = 120.0
-"""After which a pod that was to be disrupted, and is not being deleted, is taken to stay."""
+"""Seconds after which DisruptionTarget is stale if the pod is still not being deleted."""
 
 
 class StaleDisruptionController(Controller):
-    """Reconciles the keys of pods: whoever set the condition may have died, or changed its mind."""
+    """Clears a pod's stale DisruptionTarget condition, whose setter may have died or changed its
+    mind.
+    """
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__(context, kinds.POD, name="stale-disruption")
@@ -43,7 +46,11 @@ class StaleDisruptionController(Controller):
 
 
 def _awaits_deletion(pod: Object) -> bool:
-    """A kubelet ends a pod without deleting it, and takes as long as that needs."""
+    """Whether the pod has DisruptionTarget and should be deleted soon.
+
+    Pods terminated by the kubelet are exempt: it stops them without deleting them, and may take
+    long.
+    """
     target = conditions.of(pod, disruption.TARGET)
     if target is None or target.get("status") != conditions.TRUE:
         return False
@@ -53,7 +60,10 @@ def _awaits_deletion(pod: Object) -> bool:
 async def disrupt(
     context: ControllerContext, pod: Object, reason: str, message: str, *, force: bool
 ) -> None:
-    """`force`: no kubelet will confirm that the pod has stopped. Each step may be repeated."""
+    """Set DisruptionTarget on a pod and delete it. Each step is safe to repeat.
+
+    Use `force` if no kubelet will confirm that the pod has stopped.
+    """
     client = context.client
     if pod_state.is_active(pod) and conditions.status_of(pod, disruption.TARGET) != "True":
         now = context.clock()
@@ -72,7 +82,9 @@ async def disrupt(
 
 
 async def mark_failed(client: Client, pod: Object) -> None:
-    """End a deleted pod in place of a kubelet: the owner of a finalizer may wait for its end."""
+    """Mark a deleted pod as Failed in place of a kubelet, since a finalizer's owner may wait for
+    that.
+    """
     if meta.finalizers(pod) and not pod_state.is_finished(pod):
         await _patch_status(client, pod, {"phase": "Failed"})
 

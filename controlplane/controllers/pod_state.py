@@ -20,12 +20,12 @@ def is_finished(pod: Object) -> bool:
 
 
 def is_active(pod: Object) -> bool:
-    """It counts as one of those that there should be."""
+    """Whether the pod is neither finished nor being deleted, and so counts as a replica."""
     return not is_finished(pod) and not meta.is_deleting(pod)
 
 
 def ready_since(pod: Object) -> float | None:
-    """When the pod became ready, in seconds since the Unix epoch; None if it is not."""
+    """Return the Unix time at which the pod became ready, or None if it is not ready."""
     condition = conditions.of(pod, "Ready")
     if condition is None or condition.get("status") != "True":
         return None
@@ -48,13 +48,15 @@ def available_in(pod: Object, min_ready_seconds: int, now: float) -> float | Non
 
 
 def age_rank(pod: Object) -> tuple[str, str]:
-    """Sorts the oldest pods first."""
+    """Return a sort key that puts the oldest pod first."""
     return str(meta.metadata(pod).get("creationTimestamp") or ""), meta.name(pod)
 
 
 def finished_at(pod: Object) -> float:
-    """When its last container ended, in seconds since the Unix epoch, or failing that, when it
-    became unready, was deleted or was created."""
+    """Return the Unix time at which the pod's last container ended.
+
+    If that is unknown, use the time at which it became unready, was deleted, or was created.
+    """
     status, metadata = pod.get("status") or {}, meta.metadata(pod)
     ends = [
         ((one.get("state") or {}).get("terminated") or {}).get("finishedAt")
@@ -72,6 +74,6 @@ def finished_at(pod: Object) -> float:
 
 
 def restarts(pod: Object) -> int:
-    """The most restarts of any of its containers."""
+    """Return the highest restart count among the pod's containers."""
     statuses = (pod.get("status") or {}).get("containerStatuses") or ()
     return max((status.get("restartCount", 0) for status in statuses), default=0)

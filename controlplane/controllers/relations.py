@@ -1,7 +1,7 @@
-"""From the key of an object that changed to the keys that must be reconciled.
+"""Maps a changed object to the keys that a controller must reconcile.
 
-What the object was related to before the change counts too, and relations are evaluated when it
-changes: a Service may have been created, or have changed its selector, after its pods.
+The object's relations from before the change count too. Relations are evaluated at the time of the
+change, because a Service may have been created, or have changed its selector, after its pods.
 
     pod web/a is controlled by replica set web/r        a changes      -> r
     a is released, and then adopted by web/s            a changes      -> r and s
@@ -15,14 +15,16 @@ from podling.kube.control.informer import Informer
 from podling.kube.objects.meta import Object
 
 SLICE = 200
-"""Objects notified in one pass of the loop: a few milliseconds' work."""
+"""Number of objects notified per event loop iteration, which is a few milliseconds' work."""
 
 #: The keys to enqueue for the object.
 Relate = Callable[[Object], Iterable[str]]
 
 
 class Subscriptions:
-    """What a controller listens to, so that it can stop listening: informers outlive it."""
+    """A controller's informer subscriptions, kept so that it can end them, as informers outlive
+    it.
+    """
 
     def __init__(self) -> None:
         self._ends: list[Callable[[], None]] = []

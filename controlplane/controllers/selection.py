@@ -1,4 +1,4 @@
-"""Which controllers run: the names and syntax of kube-controller-manager's `--controllers`. Pure.
+"""Parses the selection of controllers to run, like kube-controller-manager's `--controllers`. Pure.
 
 The command line imports this file, so it imports no controller.
 """
@@ -40,7 +40,7 @@ NAMES = {
     "taint-eviction-controller": "taint-eviction",
     "volumeattributesclass-protection-controller": "volumeattributesclass-protection",
 }
-"""Name -> alias."""
+"""Maps each controller's name to its alias."""
 
 
 def enabled(selection: str) -> frozenset[str]:

@@ -1,4 +1,6 @@
-"""Which kinds there are to look after: custom ones come and go while the controllers run."""
+"""Tracks the kinds that the API server serves, as custom kinds come and go while controllers
+run.
+"""
 
 import asyncio
 import logging
@@ -20,14 +22,14 @@ from podling.kube.objects.meta import Object
 log = logging.getLogger(__name__)
 
 PERIOD = 30.0
-"""Seconds between two reads of the server's discovery documents; upstream's figure."""
+"""Seconds between reads of the server's discovery documents, as upstream."""
 NEEDED_VERBS = frozenset({"delete", "list", "watch"})
 SYNC_SECONDS = 30.0
-"""How long a new observer waits for kinds that cannot be listed, as where a conversion fails."""
+"""Seconds that a new observer waits for kinds that cannot be listed, as when conversion fails."""
 EVENTS = frozenset({kinds.EVENT, kinds.EVENTS_EVENT})
-"""Written all the time and without owners: not worth watching."""
+"""The Event kinds, which are not watched because they change constantly and have no owners."""
 BUILT_IN_GROUPS = frozenset(kind.group for kind in kinds.BUILT_IN)
-"""The API server serves no definition in these groups."""
+"""The built-in API groups, in which the API server serves no CRD."""
 
 #: Called for an object that has changed: its kind, the informer that has it, its key.
 Observer = Callable[[Kind, Informer, str], None]
@@ -36,10 +38,10 @@ Name = tuple[str, str]
 
 
 class ServedKinds:
-    """Component: discovers the kinds, and watches the objects of each for its observers.
+    """The component that discovers the served kinds and watches their objects for its observers.
 
-    A definition that changes is read on its own, so it costs the same however many there are.
-    Standbys have no observers, so that only the leader pays for following every kind.
+    A changed CRD is read on its own, so the cost does not depend on the number of CRDs. Standbys
+    have no observers, so only the leader pays for watching every kind.
     """
 
     name = "served-kinds"
@@ -47,7 +49,9 @@ class ServedKinds:
     def __init__(
         self, context: ControllerContext, known: Iterable[Kind], period: float = PERIOD
     ) -> None:
-        """`known` are there from the beginning; `period`: see PERIOD."""
+        """`known` are the kinds served from the start. `period` is the seconds between
+        discoveries.
+        """
         self._period = period
         self._context = context
         self._informers = context.informers
@@ -56,7 +60,7 @@ class ServedKinds:
         """The versions of each kind, the preferred one first."""
         self._observers: dict[Observer, dict[Kind, Subscriptions]] = {}
         self._changed: asyncio.Queue[str] = asyncio.Queue()
-        """Names of definitions."""
+        """The names of the CRDs that have changed."""
         self._definitions = Subscriptions()
         self._tasks = TaskSet(self.name)
         self._replace(known)
@@ -67,11 +71,15 @@ class ServedKinds:
         return [each[0] for each in self._served.values()]
 
     def find(self, api_version: str, kind: str) -> Kind | None:
-        """A kind in any of its versions."""
+        """Return the served kind with this apiVersion, which need not be the preferred one, or
+        None.
+        """
         return self._versions.get((api_version, kind))
 
     def informer(self, kind: Kind) -> Informer | None:
-        """Of one of `kinds`; None if it is served no more, or not followed."""
+        """Return the informer for one of `kinds`; None if it is no longer served or is not
+        watched.
+        """
         if kind in EVENTS or kind not in self._served.get((kind.group, kind.plural), ())[:1]:
             return None
         return self._informers.informer(kind)
@@ -87,19 +95,19 @@ class ServedKinds:
         await self._tasks.close()
 
     async def observe(self, observer: Observer) -> None:
-        """Notify it of every existing object, and from now on of every change."""
+        """Notify `observer` of every existing object, and from now on of every change."""
         self._observers[observer] = {}
         await self._wait_synced()
         for kind in self.kinds:
             await self._subscribe(observer, kind)
 
     def end(self, observer: Observer) -> None:
-        """Stop notifying it."""
+        """Stop notifying `observer`."""
         for subscriptions in self._observers.pop(observer, {}).values():
             subscriptions.end()
 
     async def refresh(self) -> None:
-        """Discover what is served now. Raises ApiError or TransportError."""
+        """Read the discovery documents and update the kinds. Raises ApiError or TransportError."""
         changed: list[str] = []
         definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
         unsubscribe = definitions.subscribe(changed.append, existing=False)
@@ -118,7 +126,7 @@ class ServedKinds:
                 await self._subscribe(observer, kind)
 
     async def _wait_synced(self) -> None:
-        """Have every kind read once, or as many as can be."""
+        """Wait until every kind's informer is synced, or until SYNC_SECONDS have passed."""
         informers = [informer for kind in self.kinds if (informer := self.informer(kind))]
         try:
             async with asyncio.timeout(SYNC_SECONDS):
@@ -126,7 +134,7 @@ class ServedKinds:
                     await informer.wait_synced()
         except TimeoutError:
             unread = ", ".join(str(each.source) for each in informers if not each.synced)
-            log.warning("going on without having read %s", unread)
+            log.warning("continuing although these informers have not synced: %s", unread)
 
     async def _poll(self) -> None:
         while True:
@@ -147,7 +155,7 @@ class ServedKinds:
             try:
                 found = _kinds_of(crd) if crd else []
             except (KeyError, TypeError):
-                log.exception("the definition %s cannot be understood", name)
+                log.exception("cannot read the CRD %s", name)
                 continue
             await self._announce(self._serve((group, plural), found))
 
@@ -177,7 +185,7 @@ class ServedKinds:
         return new[:1]
 
     def _forget(self, kind: Kind) -> None:
-        """Tell the observers that its objects are gone, then release its informer."""
+        """Tell the observers that a kind's objects are gone, then release its informer."""
         self._informers.forget(kind)
         for by_kind in self._observers.values():
             if kind in by_kind:
@@ -192,7 +200,7 @@ class ServedKinds:
 
 
 def _kinds_of(crd: Object) -> list[Kind]:
-    """The versions that an established definition serves."""
+    """Return the kinds for the versions that an established CRD serves."""
     spec, kind = crd["spec"], crd["status"]["acceptedNames"]["kind"]
     plural, namespaced = spec["names"]["plural"], spec["scope"] == "Namespaced"
     return [

@@ -1,7 +1,7 @@
-"""Kubernetes' functions as the CEL library takes them: declared for its checker, and callable.
+"""Registers Kubernetes' CEL functions with the CEL library, for type checking and for evaluation.
 
-A value that only Kubernetes knows, say a quantity, travels as a map from its type's name to a text.
-At run time, overloads of a function are chosen by what a value is, not by its type.
+A value of a Kubernetes-only type, such as a quantity, is represented as a map from the type's name
+to a string. At run time, an overload is chosen by the argument values, not by their declared types.
 """
 
 import json
@@ -35,7 +35,9 @@ _NUMBERS = ("int", "uint", "double")
 
 
 def returns_optional(function: Function) -> bool:
-    """Such a function answers a list of one or none: none of Python's can make an optional."""
+    """Whether the function returns a CEL optional. Python functions cannot create one, so they
+    return a list of zero or one items instead.
+    """
     return function.result.startswith(_OPTIONAL)
 
 
@@ -47,7 +49,9 @@ def configuration(
     cel: Any, extensions: Iterable[str], functions: Iterable[Function] = (),
     variables: Mapping[str, str] | None = None,
 ) -> Any:  # fmt: skip
-    """The library's own extensions, and what only a configuration can declare: optionals."""
+    """Build an environment configuration with the library's own extensions and with the
+    declarations that use optionals, which cannot be declared any other way.
+    """
     described = [
         {
             "name": function.name,
@@ -71,7 +75,7 @@ def configuration(
 
 
 def declarations(cel: Any, functions: Iterable[Function]) -> Any:
-    """What the type checker knows of functions: names and types."""
+    """Return the CEL extension that declares the functions' names and types to the type checker."""
     overloads: dict[str, list[Any]] = {}
     for function in (*functions, *_number_comparisons()):
         overload = cel.Overload(
@@ -84,14 +88,16 @@ def declarations(cel: Any, functions: Iterable[Function]) -> Any:
 
 
 def _number_comparisons() -> Iterable[Function]:
-    """`1 < 2.5` is allowed by Kubernetes; the library runs it, but does not declare it."""
+    """Declare mixed-type comparisons such as `1 < 2.5`, which Kubernetes allows and the library
+    evaluates but does not declare.
+    """
     for name, one, other in product(("_<_", "_<=_", "_>_", "_>=_"), _NUMBERS, _NUMBERS):
         if one != other:
             yield Function(name, (one, other), "bool", None)
 
 
 def implementations(cel: Any, functions: Iterable[Function]) -> Any:
-    """What runs."""
+    """Return the CEL extension that provides the functions' implementations for evaluation."""
     alike: dict[tuple[str, bool, tuple[str, ...]], list[Function]] = {}
     for function in functions:
         kinds = tuple(_kind(parameter) for parameter in function.parameters)
@@ -113,7 +119,7 @@ def _extension(cel: Any, overloads: Mapping[str, Sequence[Any]]) -> Any:
 
 
 def _kind(type_: str) -> str:
-    """The name of the library's constant for what a value of this type is at run time."""
+    """Return the name of the library's constant for the run-time representation of this type."""
     return "MAP" if type_ in OPAQUE else type_.partition("<")[0].upper()
 
 
@@ -136,7 +142,7 @@ def _fits(function: Function, arguments: Sequence[Any]) -> bool:
 
 
 def access_check(cel: Any, authorize: authorizers.Authorize) -> Any:
-    """The function that one evaluation brings along: `check`, on what was selected."""
+    """Return the authorizer's `check` function, bound to `authorize` for a single evaluation."""
 
     def check(asked: dict[str, Any], verb: str) -> Any:
         (question,) = asked.values()
@@ -150,7 +156,7 @@ def _load(value: Any, type_: str) -> Any:
 
 
 def dump(value: Any, type_: str) -> Any:
-    """A function's result, or a variable's value, as the library takes it."""
+    """Convert a function result or a variable's value to the form that the CEL library accepts."""
     if type_.startswith(_OPTIONAL):
         return [] if value is None else [dump(value, type_[len(_OPTIONAL) : -1])]
     if type_ in OPAQUE:

@@ -1,6 +1,6 @@
-"""What a call costs at worst, without what its arguments cost.
+"""Estimates the worst-case cost of a CEL function call, excluding the cost of its arguments.
 
-The figures are part of the API: they decide which rules a custom resource may have. Sources:
+The figures are part of the API, because they decide which rules a CRD may have. Sources:
 `pkg/cel/library/cost.go` of k8s.io/apiserver, `checker/cost.go` and `ext` of cel-go.
 """
 
@@ -12,26 +12,28 @@ from typing import Final
 from podling.kube.cel.estimates import LIMIT, NOTHING, ONE, Estimate, exactly
 
 TRAVERSAL: Final = 0.1
-"""Cost of one character of a text that is read once."""
+"""Cost per character of reading a string once."""
 PATTERN: Final = 0.25
-"""Cost of one character of a pattern, for each unit of the text that it is applied to."""
+"""Cost per character of a regular expression, multiplied by the cost of reading the input
+string.
+"""
 NEW_LIST: Final = 10
 NEW_MAP: Final = 30
 NEW_OBJECT: Final = 40
 _FORMAT_PATTERN: Final = 128
 _ADDRESS: Final = Estimate(4, 16)
-"""Bytes of an IP address."""
+"""Size range of an IP address, in bytes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Operand:
     type: str
-    """`string`, `list(string)`."""
+    """The CEL type name, such as `string` or `list(string)`."""
     size: Estimate
     item: "Operand | None" = None
-    """Of a list; of a map its keys."""
+    """The items of a list, or the keys of a map."""
     constant: int | None = None
-    """The value of a whole number that is written in the expression."""
+    """The operand's value if it is an integer literal."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +48,7 @@ class Call:
 
 
 CallCost = tuple[Estimate, Estimate | None]
-"""Its cost, and the size of its result where that is known."""
+"""The cost of a call, and the size of its result if that is known."""
 
 
 def call_cost(call: Call) -> CallCost:
@@ -61,7 +63,7 @@ def _fixed(cost: int) -> Callable[[Call], CallCost]:
 
 
 def _reads(factor: float, keeps_size: bool = False) -> Callable[[Call], CallCost]:
-    """Reads its first operand."""
+    """Return the cost estimator for a function that reads through its first operand."""
 
     def estimate(call: Call) -> CallCost:
         size = call.operands()[0].size
@@ -130,7 +132,9 @@ def _join(call: Call) -> CallCost | None:
 
 
 def _match_cost(text: Estimate, pattern: Estimate) -> Estimate:
-    """An empty text costs, too, because the pattern must be compiled."""
+    """Return the cost of a regex match. It is above zero for an empty string, because the pattern
+    must still be compiled.
+    """
     return (text + ONE).scaled(TRAVERSAL) * pattern.scaled(PATTERN)
 
 
@@ -172,7 +176,7 @@ def _contains(call: Call) -> CallCost | None:
 
 
 def _compares(call: Call) -> CallCost:
-    """Two values are read until the shorter one ends."""
+    """Return the cost of a comparison, which reads both values until the shorter one ends."""
     one, other = call.arguments
     if one.type == other.type and one.type.startswith(("kubernetes.", "net.")):
         return ONE, None

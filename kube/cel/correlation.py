@@ -1,4 +1,4 @@
-"""Which part of an object was which part of it before an update."""
+"""Correlates the parts of an updated object with the same parts of its old version."""
 
 from collections.abc import Hashable, Sequence
 from typing import Any
@@ -7,14 +7,18 @@ from podling.kube.cel.declarations import Declared
 
 
 def items_by_key(items: Any, keys: Sequence[str] | None) -> dict[Hashable, Any]:
-    """The items of a list by their keys; none if it has no keys, or if it is no list."""
+    """Return a list's items by their map keys; empty if there are no map keys or this is not a
+    list.
+    """
     if not keys or not isinstance(items, list):
         return {}
     return {item_key(item, keys): item for item in items}
 
 
 def item_key(item: Any, keys: Sequence[str]) -> Hashable:
-    """The key of an item in its list; without map keys the whole item, as in a set."""
+    """Return the key that identifies an item in its list: its map keys, or the whole item in a
+    set.
+    """
     if keys and isinstance(item, dict):
         return tuple(_hashable(item.get(key)) for key in keys)
     return _hashable(item)
@@ -25,9 +29,10 @@ def _hashable(value: Any) -> Hashable:
 
 
 def ordered_like(old: Any, new: Any, declared: Declared | None) -> Any:
-    """Old data with its unordered lists in the order of the new, so that equal data compares equal.
+    """Return `old` with its unordered lists in the order of `new`, so that equal data compares
+    equal.
 
-    The order of a list of type set or map means nothing, and a client may change it.
+    The order of a list of type set or map has no meaning, and a client may change it.
     """
     if declared is None or type(old) is not type(new):
         return old

@@ -1,7 +1,7 @@
-"""What an expression costs at worst, in the units of upstream's limits.
+"""Estimates the worst-case cost of a CEL expression, in the units of upstream's limits.
 
-It is estimated from the expression and from how large its schema lets data become, before there is
-any. A unit is about 50 ns of upstream's time.
+The estimate uses only the expression and the largest data that its schema allows. One unit is about
+50 ns of upstream's evaluation time.
 """
 
 from collections.abc import Iterable, Mapping
@@ -23,7 +23,7 @@ _LOGIC = ("_&&_", "_||_")
 
 @dataclass(frozen=True, slots=True)
 class Items:
-    """Sizes of what a list or map holds that the expression itself makes."""
+    """The key and value sizes of a list or map that the expression itself builds."""
 
     key: Estimate
     value: Estimate
@@ -34,14 +34,14 @@ class Items:
 
 @dataclass(frozen=True, slots=True)
 class Local:
-    """A variable of a macro."""
+    """The size estimates of a variable bound by a macro."""
 
     size: Estimate | None
     items: Items | None = None
 
 
 def estimate_cost(checked: CheckedExpr, variables: Mapping[str, Declared]) -> int:
-    """The highest cost, or `estimates.LIMIT` if there is no other."""
+    """Return the expression's worst-case cost, or `estimates.LIMIT` if it is unbounded."""
     return _Estimator(checked, variables).cost(checked.expr).most
 
 
@@ -75,7 +75,7 @@ class _Estimator:
         return NOTHING
 
     def _select(self, select: Expr.Select) -> Estimate:
-        """`has(self.x)` costs no more than `self`."""
+        """Return the cost of a field selection. `has(self.x)` costs no more than `self`."""
         cost = self.cost(select.operand)
         kind = self._types[select.operand.id].WhichOneof("type_kind")
         reads = kind in ("map_type", "message_type", "type_param") and not select.test_only
@@ -143,7 +143,9 @@ class _Estimator:
         return _sum(costs) + exactly(NEW_MAP)
 
     def _binding(self, expression: Expr) -> Estimate:
-        """`cel.bind` and `optMap`: a name for a value, written as a loop over nothing."""
+        """Return the cost of `cel.bind` or `optMap`, which bind a name by looping over an empty
+        list.
+        """
         loop = expression.comprehension_expr
         cost = self.cost(loop.iter_range) + self.cost(loop.accu_init)
         bound = Local(self._known_size(loop.accu_init), self._items_of(loop.accu_init))
@@ -234,7 +236,7 @@ def _is_binding(loop: Expr.Comprehension) -> bool:
 
 
 def _item(type_: Type | None, place: Declared | None) -> Operand | None:
-    """What a list holds, or the keys of a map."""
+    """Return the operand that describes a list's items or a map's keys; None for other types."""
     if type_ is None or not (type_.HasField("list_type") or type_.HasField("map_type")):
         return None
     is_list = type_.HasField("list_type")
@@ -276,7 +278,7 @@ def _sum(costs: Iterable[Estimate]) -> Estimate:
 
 
 def _either(sizes: Iterable[Estimate]) -> Estimate:
-    """Nothing at all has no size."""
+    """Return the smallest range that covers all of `sizes`; zero if there are none."""
     either: Estimate | None = None
     for size in sizes:
         either = size if either is None else either | size

@@ -1,7 +1,7 @@
-"""The static type of data that an OpenAPI schema describes, with the sizes it can reach.
+"""Derives the static CEL type of data, and its maximum size, from an OpenAPI schema.
 
 The types decide which expressions compile, how JSON becomes CEL values, and how much an expression
-may cost at worst. Sizes follow from `maxLength`, `maxItems` and `maxProperties`, and where those
+may cost at worst. Sizes follow from `maxLength`, `maxItems` and `maxProperties`, or, where those
 are missing, from what fits into a request.
 """
 
@@ -26,28 +26,28 @@ _SCALARS = {"boolean": ("bool", 4), "number": ("double", 1), "integer": ("int", 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Declared:
-    """One type. Compared by identity: two schemas that look alike are two types."""
+    """The CEL type of one schema. Compared by identity, so two equal schemas are two types."""
 
     kind: str
     """A CEL type without parameters (`string`, `list`, `map`, `dyn`), or `object`."""
     smallest: int
-    """Bytes of the shortest JSON text that has this type."""
+    """Length in bytes of the shortest JSON text of this type."""
     largest: int = 0
-    """How many characters, bytes, items or entries there may be."""
+    """Maximum number of characters, bytes, items or entries."""
     fields: Mapping[str, "Field"] = field(default_factory=dict)
-    """Of an object: by property name as in JSON."""
+    """An object's fields, by their JSON property names."""
     element: "Declared | None" = None
-    """Of a list its items, of a map its values."""
+    """The type of a list's items or a map's values."""
     format: str = ""
-    """Of a string: its OpenAPI format."""
+    """A string's OpenAPI format."""
     keys: tuple[str, ...] | None = None
-    """The keys of an unordered list (map or set); () for the whole item."""
+    """The map keys of an unordered list; () for a set, where the whole item is the key."""
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
     names: tuple[str, ...]
-    """What expressions may call it: `self.__namespace__` is `self.namespace` as well."""
+    """The identifiers that refer to the field: `self.__namespace__` is also `self.namespace`."""
     declared: Declared
 
 
@@ -75,7 +75,9 @@ def declare(schema: Schema, resource: bool = False) -> Declared | None:
 
 
 def with_object_meta(schema: Schema) -> Schema:
-    """A schema in which every resource's own fields are named."""
+    """Return the schema with `apiVersion`, `kind`, `metadata.name` and `metadata.generateName`
+    added.
+    """
     properties = schema.get("properties", {})
     metadata = properties.get("metadata", {}).get("properties", {})
     if {"kind", "apiVersion"} <= properties.keys() and {"name", "generateName"} <= metadata.keys():
@@ -131,7 +133,9 @@ def _declare_string(schema: Schema) -> Declared:
 
 
 def _text_size(schema: Schema) -> int:
-    """`maxLength` counts characters, and each may take four bytes."""
+    """Return a string's maximum size in bytes. `maxLength` counts characters of up to four
+    bytes.
+    """
     return _limit(schema, "maxLength", _TEXT_MAX / 4) * 4 if "maxLength" in schema else _TEXT_MAX
 
 

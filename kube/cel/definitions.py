@@ -1,7 +1,6 @@
-"""Whether the validation rules in a schema are right, before there is any object.
+"""Checks the CEL validation rules of a CRD when the CRD is created or updated.
 
-This runs when a custom resource is defined: syntax, types, and what the rules may cost at
-worst, each and all together.
+It checks their syntax, their types, and their worst-case cost, both per rule and in total.
 """
 
 import re
@@ -19,7 +18,7 @@ from podling.kube.cel.rules import REASONS, RULES
 from podling.kube.objects.field_errors import FieldError
 
 RULE_COST_MAX: Final = 10_000_000
-"""Of one rule, for all places of an object that it applies to."""
+"""Cost limit of one rule, summed over all the values in an object that it applies to."""
 TOTAL_COST_MAX: Final = 100_000_000
 _NAMED_MAX: Final = 4
 _LINE_BREAK = re.compile(r"[\n\r]")
@@ -31,9 +30,9 @@ _HINT = (
 
 
 def rule_definition_errors(schema: Schema, path: str) -> list[FieldError]:
-    """What is wrong with the rules of a custom resource's schema, which is at `path`.
+    """Return the errors in the validation rules of a CRD schema, which is located at `path`.
 
-    The schema must be structural. Raises CelUnavailable if there are rules, but no CEL library.
+    The schema must be structural. Raises CelUnavailable if there are rules but no CEL library.
     """
     costs: list[tuple[int, str]] = []
     errors = list(_check(schema, _Context(path, declare(schema, resource=True), costs, 1)))
@@ -58,11 +57,11 @@ class _Context:
     path: str
     declared: Declared | None
     costs: list[tuple[int, str]] = field(repr=False)
-    """Of every rule so far, with where it is."""
+    """The cost and path of every rule checked so far."""
     count: int | None
-    """How many such values an object may have; None without a bound."""
+    """Maximum number of values in one object that this schema applies to; None if unbounded."""
     uncorrelated: str = ""
-    """The path of a list around this whose old items cannot be correlated."""
+    """The path of an enclosing list whose items cannot be correlated with their old versions."""
 
     def below(self, path: str, declared: Declared | None, times: int | None = 1) -> "_Context":
         count = None if self.count is None or times is None else self.count * times

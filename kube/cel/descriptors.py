@@ -1,7 +1,7 @@
-"""Declared types as protobuf messages, which is how the CEL library declares objects.
+"""Describes declared types as protobuf messages, which is how the CEL library declares objects.
 
-Only the type checker sees these messages: at run time an object is a map. What protobuf cannot say,
-a list of lists, is declared as holding anything.
+Only the type checker sees these messages; at run time an object is a map. A type that protobuf
+cannot express, such as a list of lists, is declared as holding anything.
 """
 
 import re
@@ -34,10 +34,12 @@ _ANY_MAP = Declared("map", 2)
 
 
 class TypeNames:
-    """The messages that one expression needs, and what CEL calls each declared type."""
+    """Builds the protobuf messages that one expression needs, and gives each declared type a CEL
+    name.
+    """
 
     def __init__(self, expression: str, opaque: Iterable[str]) -> None:
-        """`opaque` are the full names of types without fields."""
+        """`opaque` lists the full names of the types that have no fields."""
         self._words = set(re.findall(r"\w+", expression))
         self.pool = DescriptorPool()
         for module in _WELL_KNOWN:
@@ -49,7 +51,9 @@ class TypeNames:
         self._names: dict[int, str] = {}
 
     def name(self, declared: Declared, suggested: str) -> str:
-        """A type as CEL writes it; objects in it are called after `suggested`."""
+        """Return a type's name in CEL syntax. Object types inside it are named after
+        `suggested`.
+        """
         if declared.kind == "object":
             return self._object(declared, suggested)
         if declared.element is None:
@@ -58,7 +62,7 @@ class TypeNames:
         return f"list<{element}>" if declared.kind == "list" else f"map<string,{element}>"
 
     def finish(self) -> DescriptorPool:
-        """The pool, once every type was named."""
+        """Return the descriptor pool. Call this after every type has been named."""
         self._add("", self._messages, file="declared")
         return self.pool
 
@@ -106,7 +110,9 @@ class TypeNames:
     def _set_map(
         self, field: FieldDescriptorProto, message: DescriptorProto, element: Declared, name: str
     ) -> None:
-        """A map is a repeated entry, of a type that lives in the message and is named so."""
+        """Declare a map field the protobuf way: as a repeated entry of a nested `...Entry`
+        message.
+        """
         entry_name = re.sub("(?:^|_+)(.?)", lambda part: part[1].upper(), field.name) + "Entry"
         if any(nested.name == entry_name for nested in message.nested_type):
             # `fooBar` beside `foo_bar`: protobuf would mix up their entries.

@@ -1,4 +1,4 @@
-"""The expressions by which DeviceClasses and ResourceClaims select devices.
+"""Evaluates the CEL expressions with which DeviceClasses and ResourceClaims select devices.
 
     device.driver == "gpu.example.com"
         && device.capacity["gpu.example.com"].memory.compareTo(quantity("16Gi")) >= 0
@@ -23,14 +23,14 @@ _INDEX = re.compile(r"""\[\s*["']([^"']+)["']\s*\]""")
 
 @lru_cache(maxsize=256)
 def compile_selector(expression: str) -> Program:
-    """Raises CelCompileError and CelUnavailable."""
+    """Compile a device selector. Raises CelCompileError or CelUnavailable."""
     return compile_rule(expression, {"device": "dyn"}, extensions=("bindings",))
 
 
 def selects(expression: str, driver: str, device: Object) -> bool:
-    """Whether it is true of an entry of a ResourceSlice.
+    """Whether the selector matches a device listed in a ResourceSlice.
 
-    Raises CelEvaluationError, and as `compile_selector`.
+    Raises CelEvaluationError, CelCompileError or CelUnavailable.
     """
 
     def by_domain(field: str, convert: Callable[[Object], Any]) -> Mapping[str, Object]:

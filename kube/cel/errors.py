@@ -1,10 +1,10 @@
-"""What can be wrong with an expression, and with what it is given."""
+"""The exceptions raised when compiling and evaluating CEL expressions."""
 
 from typing import Final
 
 
 class CelCompileError(ValueError):
-    """The expression is not one, or does not fit its types; the text shows where, as upstream does.
+    """The expression has a syntax or type error. The message shows where, in upstream's format.
 
     ERROR: <input>:1:6: undeclared reference to 'b' (in container '')
      | a == b
@@ -13,7 +13,7 @@ class CelCompileError(ValueError):
 
 
 class CelEvaluationError(ValueError):
-    """The expression has no value for this data: `no such key: replicas`."""
+    """Evaluating the expression on this data failed, for example with `no such key: replicas`."""
 
 
 COST_EXCEEDED: Final = "operation cancelled: actual cost limit exceeded"
@@ -21,7 +21,7 @@ COST_EXCEEDED: Final = "operation cancelled: actual cost limit exceeded"
 
 
 class CelIterationLimit(CelEvaluationError):
-    """The CEL library gave up after as many iterations as it allows."""
+    """The evaluation reached the CEL library's iteration limit."""
 
 
 class CelUnavailable(RuntimeError):

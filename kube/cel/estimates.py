@@ -1,4 +1,4 @@
-"""Ranges of sizes and costs, which never exceed what upstream's integers hold."""
+"""Ranges of sizes and costs for CEL cost estimates, capped at upstream's largest integer."""
 
 import math
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ LIMIT: Final = 2**64 - 1
 
 @dataclass(frozen=True, slots=True)
 class Estimate:
-    """A minimum and a maximum: of characters, items, or units of cost."""
+    """A minimum and a maximum number of characters, items or cost units."""
 
     least: int
     most: int
@@ -21,11 +21,11 @@ class Estimate:
         return _capped(self.least * other.least, self.most * other.most)
 
     def __or__(self, other: "Estimate") -> "Estimate":
-        """Either of them."""
+        """Return the smallest range that covers both estimates."""
         return Estimate(min(self.least, other.least), max(self.most, other.most))
 
     def scaled(self, factor: float) -> "Estimate":
-        """Times a factor, rounded up."""
+        """Return the range multiplied by `factor`, rounded up."""
         return _capped(math.ceil(self.least * factor), math.ceil(self.most * factor))
 
 

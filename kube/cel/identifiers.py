@@ -1,4 +1,4 @@
-"""Property names as CEL identifiers: `foo-bar` is `self.foo__dash__bar`.
+"""Escapes property names as CEL identifiers: `foo-bar` becomes `self.foo__dash__bar`.
 
 Source: the Kubernetes page "CustomResourceDefinitions", section on validation rules.
 """
@@ -17,7 +17,7 @@ _ESCAPABLE = re.compile(r"[A-Za-z_./-][A-Za-z0-9_./-]*", re.ASCII)
 
 
 def escape(name: str) -> str | None:
-    """The identifier of a property, or None for one that expressions cannot name, as `1st`."""
+    """Return a property's CEL identifier, or None if expressions cannot name it, as with `1st`."""
     if name in RESERVED:
         return f"__{name}__"
     if _ESCAPABLE.fullmatch(name) is None:
@@ -26,7 +26,9 @@ def escape(name: str) -> str | None:
 
 
 def names(name: str) -> tuple[str, ...]:
-    """What a property may be called after a dot, where most reserved words can stand, too."""
+    """Return the names that select a property after a dot, where most reserved words are allowed
+    too.
+    """
     identifier = escape(name)
     if identifier is None:
         return ()

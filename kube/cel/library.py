@@ -1,8 +1,8 @@
-"""The CEL library, cel-expr-python, with Kubernetes' functions in it.
+"""Wraps the CEL library, cel-expr-python, and adds Kubernetes' functions to it.
 
-It is 61 MB on disk and imported only when the first expression is compiled. Two environments share
-the work: one checks types, with the declared variables of an expression; the other, the same for
-all, runs what was checked, with objects as maps.
+The library takes 61 MB on disk and is imported only when the first expression is compiled. Two
+environments share the work. One checks types, using the declared variables of an expression. The
+other is shared by all expressions and evaluates them, with objects represented as maps.
 """
 
 import importlib
@@ -37,7 +37,9 @@ _SHIPPED = ("strings", "lists", "math", "sets", "optional")
 
 @cache
 def load() -> "Library":
-    """The library, imported at the first call. Raises CelUnavailable where there is no build."""
+    """Return the library, importing it on first use. Raises CelUnavailable if it is not
+    installed.
+    """
     try:
         return Library(importlib.import_module("cel_expr_python.cel"))
     except ImportError as error:
@@ -84,7 +86,7 @@ class Library:
         variables: Mapping[str, str],
         macros: tuple[str, ...],
     ) -> bytes:
-        """Compile: the checked expression, serialised. `variables` maps names to CEL types.
+        """Type-check an expression and return it serialized. `variables` maps names to CEL types.
 
         Raises CelCompileError.
         """
@@ -100,7 +102,9 @@ class Library:
         return checked
 
     def attempt(self, function: str, argument: str | int) -> str | None:
-        """What is wrong with a constant as a duration, a timestamp or a pattern (`matches`)."""
+        """Try a constant as a `duration`, `timestamp` or `matches` pattern; return the error or
+        None.
+        """
         try:
             self._result(self._trials[function].eval(data={"it": argument}))
         except CelEvaluationError as error:
@@ -108,7 +112,7 @@ class Library:
         return None
 
     def prepare(self, checked: bytes) -> Any:
-        """What `evaluate` takes, from a checked expression."""
+        """Turn a serialized checked expression into the program that `evaluate` takes."""
         try:
             return self._running.deserialize(checked)
         except RuntimeError as error:
@@ -117,12 +121,12 @@ class Library:
     def activate(
         self, values: Mapping[str, Any], authorize: authorizers.Authorize | None = None
     ) -> Any:
-        """What `evaluate` takes for variables. Each is converted once, however many expressions."""
+        """Convert variables for `evaluate`. The result can be shared by many expressions."""
         functions = [bindings.access_check(self._cel, authorize)] if authorize else []
         return self._running.Activation(dict(values), functions)
 
     def evaluate(self, prepared: Any, activation: Any) -> Any:
-        """Raises CelEvaluationError."""
+        """Evaluate a prepared expression and return its value. Raises CelEvaluationError."""
         try:
             result = prepared.eval(activation)
         except RuntimeError as error:

@@ -1,4 +1,7 @@
-"""What the type checker lets pass and Kubernetes does not: hopeless constants, mixed lists."""
+"""Rejects literals that Kubernetes forbids but the type checker accepts.
+
+These are invalid constant durations, timestamps and patterns, and lists or maps of mixed types.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
@@ -7,18 +10,18 @@ from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr, SourceInfo
 from podling.kube.cel.errors import CelCompileError
 
 Problem = tuple[int, str]
-"""Id of the expression where it is, and what is wrong."""
+"""The ID of the offending expression, and the error message."""
 
 CHECKED = ("duration", "timestamp", "matches")
-"""Functions whose first argument is tried out where it is a constant."""
+"""Functions whose first argument is validated at compile time if it is a constant."""
 _PATTERNS = ("find", "findAll")
 
 Try = Callable[[str, str | int], str | None]
-"""(function, argument): what is wrong with the argument."""
+"""Called with (function, argument); returns the error for that argument, or None."""
 
 
 def check(source: str, checked: CheckedExpr, attempt: Try) -> None:
-    """Raise CelCompileError for what is found."""
+    """Raise CelCompileError if the expression has an invalid constant or a mixed-type literal."""
     problems = (*_constants(checked.expr, attempt), *_mixtures(checked, checked.expr))
     if problems:
         raise CelCompileError("\n".join(_show(source, checked.source_info, *p) for p in problems))
@@ -31,7 +34,7 @@ def check(source: str, checked: CheckedExpr, attempt: Try) -> None:
 
 
 def _as_go_says(error: str) -> str:
-    """RE2's text in the form of Go's regexp: error parsing regexp: missing closing ): `(`"""
+    """Reword an RE2 error as Go's regexp does: error parsing regexp: missing closing ): `(`"""
     reason, _, part = error.removeprefix("invalid regular expression: ").rpartition(": ")
     return f"error parsing regexp: {reason}: `{part}`"
 
@@ -49,7 +52,7 @@ def _constants(root: Expr, attempt: Try) -> Iterator[Problem]:
 
 
 def _mixtures(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
-    """Lists and maps whose entries differ in type; what a format is given may."""
+    """Yield the list and map literals with mixed types. Arguments of `format` are exempt."""
     if expression.call_expr.function == "format":
         return
     if expression.HasField("list_expr"):
@@ -65,7 +68,10 @@ def _mixtures(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
 
 
 def _different(checked: CheckedExpr, entries: Sequence[tuple[Expr, bool]]) -> Iterable[Problem]:
-    """The first entry that is not of the first one's type. Each comes with whether it is `?x`."""
+    """Report the first entry whose type differs from the first entry's.
+
+    Each entry is paired with whether it is optional (`?x`).
+    """
     first = ""
     for entry, optional in entries:
         type_ = syntax.type_name(checked.type_map.get(entry.id))
@@ -78,7 +84,7 @@ def _different(checked: CheckedExpr, entries: Sequence[tuple[Expr, bool]]) -> It
 
 
 def _show(source: str, info: SourceInfo, where: int, text: str) -> str:
-    """In the form of the type checker's own errors."""
+    """Format an error with its source position, like the type checker's own errors."""
     offset = info.positions.get(where, 0)
     line = source.count("\n", 0, offset)
     column = offset - (source.rfind("\n", 0, offset) + 1)

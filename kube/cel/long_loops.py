@@ -1,9 +1,9 @@
-"""Loops longer than the CEL library allows, run in parts.
+"""Evaluates loops that exceed the CEL library's iteration limit by running them in parts.
 
-The library ends an evaluation after 10,000 iterations, inner ones included, and that cannot be set;
-upstream allows more, so that `self.all(x, self.exists_one(y, x == y))` works on some hundred items.
-Here a long loop is run on a part of its list after another, each taking up the result of the last.
-The number of parts is bounded, so that an expression ends soon whatever it is.
+The library stops an evaluation after 10,000 iterations, including inner loops, and the limit cannot
+be changed. Upstream allows more, so that `self.all(x, self.exists_one(y, x == y))` works on several
+hundred items. Here a long loop runs on one slice of its list at a time, each continuing from the
+previous result. The number of parts is limited, so that every expression ends soon.
 """
 
 from collections.abc import Callable, Mapping
@@ -21,24 +21,26 @@ Scope = Mapping[str, Any]
 
 
 class LongLoops:
-    """One evaluation."""
+    """One evaluation of an expression whose loops are run in parts."""
 
     def __init__(
         self, running: CheckedExpr,
         prepare: Callable[[bytes], Any], evaluate: Callable[[Any, Scope], Any],
     ) -> None:  # fmt: skip
-        """`prepare` and `evaluate` run a part of the expression; they are the library's."""
+        """`prepare` and `evaluate` are the library's methods, used to run one part of the
+        expression.
+        """
         self._running = running
         self._prepare = prepare
         self._evaluate = evaluate
         self._parts = 0
 
     def run(self, scope: Scope) -> Any:
-        """Raises CelEvaluationError."""
+        """Evaluate the expression with these variables. Raises CelEvaluationError."""
         return self._in_parts(self._running.expr, scope)
 
     def _value(self, expression: Expr, scope: Scope) -> Any:
-        """In one go if the library allows it, otherwise in parts."""
+        """Evaluate a subexpression in one call if the library allows it, and otherwise in parts."""
         try:
             return self._at_once(self._program(expression), scope)
         except CelIterationLimit:
@@ -72,7 +74,9 @@ class LongLoops:
         return self._loops_first(expression, scope)
 
     def _loops_first(self, expression: Expr, scope: Scope) -> Any:
-        """Each operand that loops gets a value and a name; what is left has no loops."""
+        """Evaluate each operand that contains a loop into a variable, then evaluate the loop-free
+        rest.
+        """
         rest = Expr()
         rest.CopyFrom(expression)
         named = dict(scope)
@@ -104,7 +108,9 @@ class LongLoops:
 
 
 def _continued(loop: Expr.Comprehension) -> Expr:
-    """The same loop, over a part of its range and beginning with the result so far."""
+    """Return a copy of the loop that runs over a slice of its range and starts from the result so
+    far.
+    """
     part = Expr()
     part.comprehension_expr.CopyFrom(loop)
     # With ids that refer to nothing: otherwise they would mean what stood there.

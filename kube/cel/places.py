@@ -1,4 +1,4 @@
-"""Which data each part of an expression refers to: `self.ports[0].name` is a place in a schema."""
+"""Finds the schema location that each subexpression refers to, such as `self.ports[0].name`."""
 
 from collections.abc import Mapping
 
@@ -7,18 +7,19 @@ from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.declarations import Declared
 
 KEY = Declared("string", 2)
-"""A key of a map; nothing is known of its size."""
+"""The type of a map key, whose size is unknown."""
 _NOWHERE = Declared("dyn", 0)
-"""Where a path ends that leaves the schema."""
+"""The type at the end of a path that leaves the schema."""
 
 
 def find_places(
     checked: CheckedExpr, variables: Mapping[str, Declared], start: Declared | None = None
 ) -> dict[int, Declared]:
-    """Declared types by the id of an expression, for those that only lead somewhere.
+    """Return the declared type of each subexpression that is a path into the data, by expression
+    ID.
 
-    `start` stands for the first step of a path that begins at none of the variables: another name,
-    or a field or item of what a call returns.
+    `start` is used as the first step of a path that does not begin at one of `variables`: another
+    name, or a field or item of a call's result.
     """
     finder = _Finder(checked, start)
     finder.visit(checked.expr, variables)
@@ -32,7 +33,9 @@ class _Finder:
         self.places: dict[int, Declared] = {}
 
     def visit(self, expression: Expr, scope: Mapping[str, Declared | None]) -> Declared | None:
-        """`scope` has the variables that can be named here."""
+        """Record and return the declared type of an expression. `scope` has the visible
+        variables.
+        """
         if expression.HasField("comprehension_expr"):
             self._comprehension(expression.comprehension_expr, scope)
             return None

@@ -1,4 +1,4 @@
-"""One compiled expression."""
+"""Compiles a CEL expression into a `Program` and evaluates it."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -26,17 +26,17 @@ class Optional:
 
 
 Variable = Declared | Optional | str
-"""What is known of a variable: the type of its data, or a type as CEL writes it."""
+"""A variable's type: declared by a schema, optional, or a type name in CEL syntax."""
 
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """An expression, ready to run."""
+    """A compiled CEL expression, ready to evaluate."""
 
     result: str
-    """Its type: `bool`, `list(string)`."""
+    """The result type, such as `bool` or `list(string)`."""
     checked: CheckedExpr
-    """Its tree, with types: what estimates of its cost are made from."""
+    """The type-checked syntax tree, from which the cost is estimated."""
     _variables: Mapping[str, Variable]
     _prepared: Any
     _running: CheckedExpr
@@ -49,7 +49,7 @@ class Program:
         return estimate_cost(self.checked, data_types(self._variables))
 
     def evaluate(self, data: Mapping[str, Any], authorize: Authorize | None = None) -> Any:
-        """The expression's value for JSON data; an optional without a value is None.
+        """Evaluate the expression on JSON data. An empty optional result is returned as None.
 
         A variable without data may be left out. `authorize` decides the checks of `authorizer`.
         Raises CelEvaluationError.
@@ -57,7 +57,7 @@ class Program:
         return self.run(bind(self._variables, data, Values(), authorize))
 
     def run(self, bound: "Bound") -> Any:
-        """The same for data that is bound already, which several expressions can share."""
+        """Like `evaluate`, but on variables that are already bound, which expressions can share."""
         loaded = library.load()
 
         def evaluate_part(prepared: Any, scope: Mapping[str, Any]) -> Any:
@@ -75,21 +75,21 @@ class Program:
 
 @dataclass(frozen=True, slots=True)
 class Bound:
-    """Variables with their values."""
+    """The variables of an evaluation, bound to their values."""
 
     values: Mapping[str, Any]
     authorize: Authorize | None
     activation: Any
-    """The same for the CEL library."""
+    """The same values in the CEL library's form."""
 
 
 def compile_rule(
     expression: str, variables: Mapping[str, Schema | Variable], extensions: tuple[str, ...] = ()
 ) -> Program:
-    """Compile an expression that may name these variables, each with its OpenAPI schema or type.
+    """Compile an expression that may use these variables, each given by its OpenAPI schema or type.
 
-    `extensions`: further ones of the CEL library that only add macros.
-    Raises CelCompileError, whose text shows where the mistake is, and CelUnavailable.
+    `extensions` names further extensions of the CEL library that only add macros. Raises
+    CelCompileError, whose text shows where the mistake is, or CelUnavailable.
     """
     declared = {name: _declared(name, known) for name, known in variables.items()}
     loaded = library.load()
@@ -117,7 +117,7 @@ def bind(
     variables: Mapping[str, Variable], data: Mapping[str, Any], values: Values,
     authorize: Authorize | None = None,
 ) -> Bound:  # fmt: skip
-    """Data as the values of declared variables. Raises CelEvaluationError."""
+    """Bind JSON data to declared variables. Raises CelEvaluationError."""
     bound = {
         name: _value(known, data.get(name), values)
         for name, known in variables.items()
@@ -142,7 +142,7 @@ def _declared(name: str, known: Schema | Variable) -> Variable:
         return known
     declared = declare(known)
     if declared is None:
-        raise CelCompileError(f"the schema of {name} describes nothing that CEL can see")
+        raise CelCompileError(f"the schema of {name} describes no data that CEL can access")
     return declared
 
 

@@ -1,4 +1,4 @@
-"""What is changed in an expression before it runs, for what the CEL library cannot do itself."""
+"""Rewrites an expression before evaluation, to work around what the CEL library cannot do."""
 
 from collections.abc import Collection, Mapping
 
@@ -17,12 +17,12 @@ def rewrite(
     optional_functions: Collection[str], optional_variables: Collection[str],
     renamed: Mapping[str, str],
 ) -> CheckedExpr:  # fmt: skip
-    """The expression as it runs.
+    """Return the expression in the form that is evaluated.
 
-    * Neither a variable nor a function of ours can hold an optional, so each holds a list of one or
-      none, and is read as its first item: `x` becomes `x[?0]`.
-    * Lists of type set and map compare whatever their order, and `+` unites them.
-    * `renamed` are functions for single overloads whose own does something else.
+    * Our variables and functions cannot hold an optional, so they hold a list of zero or one items
+      and are read as its first item: `x` becomes `x[?0]`.
+    * Lists of type set and map compare regardless of order, and `+` merges them.
+    * `renamed` maps single overloads to the functions that replace them.
     """
     running = CheckedExpr()
     running.CopyFrom(checked)
@@ -45,7 +45,9 @@ def rewrite(
 
 
 def _is_optional(checked: CheckedExpr) -> bool:
-    """Whether the result may be nothing. It then runs as `[?x]`, a list of one or none."""
+    """Whether the result is an optional. It is then evaluated as `[?x]`, a list of zero or one
+    items.
+    """
     result = checked.type_map[checked.expr.id]
     return result.abstract_type.name == "optional_type"
 
@@ -80,7 +82,7 @@ def _compare_unordered(
 
 
 def _unused(running: CheckedExpr) -> int:
-    """An id that no expression has. Looking one up in the map takes it."""
+    """Return an unused expression ID, and reserve it by looking it up in the reference map."""
     fresh = max(running.reference_map, default=0) + max(running.type_map, default=0) + 1
     _ = running.reference_map[fresh]
     return fresh

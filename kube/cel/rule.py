@@ -1,4 +1,4 @@
-"""One validation rule: its expressions, and what it says."""
+"""One CRD validation rule: its expressions and its error messages."""
 
 from collections.abc import Mapping
 from functools import cached_property
@@ -15,10 +15,10 @@ MESSAGE_BYTES_MAX: Final = 5 * 1024
 
 
 class Rule:
-    """One rule at one place of a schema. It is compiled when it is first needed."""
+    """One entry of `x-kubernetes-validations` in a schema. It is compiled on first use."""
 
     def __init__(self, written: Mapping[str, Any], declared: Declared, schema: Schema) -> None:
-        """`declared` is the type of what `schema` describes, where the rule stands."""
+        """`schema` is the schema that holds the rule, and `declared` is its CEL type."""
         self.written = written
         self._declared = declared
         self._schema = schema
@@ -28,12 +28,12 @@ class Rule:
 
     @cached_property
     def program(self) -> Program:
-        """Raises CelCompileError."""
+        """The compiled `rule` expression. Raises CelCompileError."""
         return _compile(self.written["rule"], self._variables, "bool", "")
 
     @cached_property
     def message_program(self) -> Program | None:
-        """Raises CelCompileError."""
+        """The compiled `messageExpression`, if there is one. Raises CelCompileError."""
         expression = self.written.get("messageExpression")
         if not expression:
             return None
@@ -41,7 +41,7 @@ class Rule:
 
     @cached_property
     def field_path(self) -> str:
-        """Where below its value the rule says that the mistake is."""
+        """The rule's `fieldPath`: where below its value errors are reported. Empty if invalid."""
         try:
             return rule_paths.resolve(self.written.get("fieldPath") or "", self._schema)
         except ValueError:
@@ -58,11 +58,11 @@ class Rule:
         return bind(self._variables, data, values)
 
     def name(self) -> str:
-        """What errors call it."""
+        """Return the text that names the rule in errors: its message, or else its expression."""
         return str(self.written.get("message") or self.written["rule"]).strip()
 
     def evaluation_error(self, error: str) -> str:
-        """What to say when it has no value."""
+        """Return the error message for a rule whose evaluation failed."""
         if error == COST_EXCEEDED:
             reason = (
                 "no further validation rules will be run due to call cost exceeds limit for rule"
@@ -77,13 +77,15 @@ class Rule:
         return f"'{error}': {reason}: {self.name()}"
 
     def message(self, bound: Bound) -> str:
-        """What to say when it fails."""
+        """Return the error message for a rule that evaluated to false."""
         if computed := self._computed_message(bound):
             return computed
         return self.name() if self.written.get("message") else f"failed rule: {self.name()}"
 
     def _computed_message(self, bound: Bound) -> str | None:
-        """None if there is none, or if it cannot be shown."""
+        """Return the result of `messageExpression`; None if it is missing, fails or is unfit to
+        show.
+        """
         try:
             program = self.message_program
             text = str(program.run(bound)).strip() if program else ""

@@ -1,4 +1,4 @@
-"""The `fieldPath` of a rule: `.spec.replicas` or `.spec['a.b']`, below the rule's own value."""
+"""Parses a rule's `fieldPath`, such as `.spec.replicas` or `.spec['a.b']`, relative to `self`."""
 
 import re
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ _ESCAPED: Final = {
 
 
 def resolve(path: str, schema: Schema) -> str:
-    """The path as errors write it, `spec.labels[app]`. Raises ValueError, with upstream's text."""
+    """Return the path in error format, such as `spec.labels[app]`. Raises upstream's ValueError."""
     resolved = ""
     tokens = iter(_TOKEN.findall(path))
     for token in tokens:

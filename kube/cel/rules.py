@@ -1,8 +1,8 @@
-"""Validation rules: the `x-kubernetes-validations` of a schema, applied to objects.
+"""Applies the validation rules (`x-kubernetes-validations`) of a schema to objects.
 
-A rule sees the value it stands at as `self`, and in an update what was there as `oldSelf`; a rule
-that names `oldSelf` runs only where there was something. What an update leaves as it was is not
-held against it: then a rule that fails is a warning.
+A rule sees the value it is attached to as `self`, and in an update the previous value as `oldSelf`.
+A rule that uses `oldSelf` runs only where a previous value exists. Validation ratchets: a rule that
+fails on a value that the update left unchanged gives only a warning.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -29,7 +29,7 @@ from podling.kube.objects.field_errors import (
 
 RULES: Final = "x-kubernetes-validations"
 NO_PATH: Final = "<nil>"
-"""How upstream writes the path of the object itself."""
+"""The path that upstream prints for the root of the object."""
 _BLOCKING = (NOT_SUPPORTED, REQUIRED, TOO_LONG, TOO_MANY, TYPE_INVALID)
 REASONS: Final = {
     "FieldValueForbidden": (FORBIDDEN, "Forbidden"),
@@ -41,25 +41,27 @@ REASONS: Final = {
 
 @dataclass(slots=True)
 class Node:
-    """A place in a schema at or below which there are rules."""
+    """A schema node that has rules, or has descendants with rules."""
 
     type: str
     declared: Declared
     rules: list[Rule] = field(default_factory=list)
     names_old: bool = False
-    """Whether any of them may refer to `oldSelf`."""
+    """Whether any of this node's rules may refer to `oldSelf`."""
     properties: dict[str, "Node"] = field(default_factory=dict)
     each: "Node | None" = None
-    """Of a list its items, of a map its values."""
+    """The node for a list's items or a map's values."""
     all_of: list["Node"] = field(default_factory=list)
-    """Rules of `allOf`, which stand at the same place."""
+    """The rules inside `allOf`, which apply to the same value."""
 
     def has_rules(self) -> bool:
         return bool(self.rules or self.properties or self.each or self.all_of)
 
 
 def build(schema: Schema, declared: Declared | None, rules_in: Schema) -> Node | None:
-    """The rules of `rules_in` for data of `schema`; both are the same but inside `allOf`."""
+    """Build the tree of the rules in `rules_in` for data of `schema`. They differ only inside
+    `allOf`.
+    """
     if declared is None:
         return None
     node = Node(str(schema.get("type", "")), declared)
@@ -88,14 +90,14 @@ def build(schema: Schema, declared: Declared | None, rules_in: Schema) -> Node |
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """One value of an object, and what it was."""
+    """One value in an object, with its path and its value before the update."""
 
     path: str
     value: Any
     old: Any
-    """The correlated old value; None where there was none, or none that can be correlated."""
+    """The correlated old value; None if there was none or it cannot be correlated."""
     compared: tuple[Any, Any, Declared] | None
-    """The nearest value around it whose old one is known, that, and their type."""
+    """The nearest enclosing value with a known old value, as (new value, old value, type)."""
     is_root: bool = False
 
     def unchanged(self) -> bool:
@@ -110,9 +112,9 @@ class Place:
 
 
 def blocked_by(errors: Iterable[FieldError]) -> FieldError | None:
-    """What to add to these errors of an object instead of running its rules; None if they can run.
+    """Return the error to report instead of running the rules, or None if the rules can run.
 
-    Rules count on data of the right shape.
+    Rules rely on well-formed data, so some schema errors in `errors` prevent them from running.
     """
     if all(error.reason not in _BLOCKING for error in errors):
         return None
@@ -123,7 +125,7 @@ def blocked_by(errors: Iterable[FieldError]) -> FieldError | None:
 
 
 class Rules:
-    """All rules of a schema."""
+    """All validation rules of a schema."""
 
     def __init__(self, root: Node | None) -> None:
         self._root = root
@@ -134,10 +136,11 @@ class Rules:
     def check(
         self, obj: Any, old: Any = None, warn: Callable[[str], None] | None = None, path: str = ""
     ) -> list[FieldError]:
-        """What is wrong with an object at `path`; `old` is what an update replaces.
+        """Return the rule violations of the object at `path`. `old` is the object that an update
+        replaces.
 
-        The object must be valid otherwise (`blocked_by`).
-        `warn` is called for failures that are not new. Raises CelUnavailable.
+        The object must otherwise be valid (see `blocked_by`). `warn` is called for violations that
+        the old object already had. Raises CelUnavailable.
         """
         if self._root is None:
             return []
@@ -155,15 +158,15 @@ class Rules:
 
 
 def validation_rules(schema: Schema, resource: bool = True) -> Rules:
-    """The rules of an OpenAPI schema, that of a whole resource unless said otherwise.
+    """Return the rules of an OpenAPI schema, by default the schema of a whole resource.
 
-    They are compiled when they are first used; mistakes in them are then errors of the object.
+    Rules are compiled on first use, and compile errors are then reported as errors of the object.
     """
     return Rules(build(schema, declare(schema, resource), schema))
 
 
 Found = Iterator[tuple[FieldError, bool]]
-"""Errors, each with whether an update merely left it there."""
+"""Yields errors, each with whether it concerns a value that the update left unchanged."""
 
 
 def _check(node: Node, place: Place, values: Values) -> Found:
@@ -179,7 +182,9 @@ def _check(node: Node, place: Place, values: Values) -> Found:
 
 
 class _Variables:
-    """`self` and `oldSelf` at one place, bound once for all rules that want them alike."""
+    """Binds `self` and `oldSelf` for one value, once for all rules that declare them the same
+    way.
+    """
 
     def __init__(self, node: Node, place: Place, values: Values) -> None:
         self._value = place.value
@@ -188,7 +193,7 @@ class _Variables:
         self._bound: dict[bool, Bound] = {}
 
     def of(self, rule: Rule) -> Bound:
-        """Raises CelEvaluationError."""
+        """Return the bound variables for a rule. Raises CelEvaluationError."""
         if rule.optional_old not in self._bound:
             self._bound[rule.optional_old] = rule.bind(self._value, self._old, self._values)
         return self._bound[rule.optional_old]

@@ -1,4 +1,4 @@
-"""Checked expressions as trees: reading them, walking them, naming their types."""
+"""Parses and walks type-checked CEL syntax trees, and names their types."""
 
 from collections.abc import Iterator
 
@@ -11,7 +11,7 @@ _WELL_KNOWN = ("dyn", "any", "google.protobuf.Timestamp", "google.protobuf.Durat
 
 
 def parse(checked: bytes) -> CheckedExpr:
-    """From what the CEL library serialises."""
+    """Parse a checked expression that the CEL library has serialized."""
     return CheckedExpr.FromString(Packed.FromString(checked).value)
 
 
@@ -54,7 +54,7 @@ def uses(checked: CheckedExpr, variable: str) -> bool:
 
 
 def type_name(type_: Type | None) -> str:
-    """As errors show it: `list(string)`. What is not known is `dyn`."""
+    """Return a type's name as errors show it, such as `list(string)`. An unknown type is `dyn`."""
     if type_ is None:
         return "dyn"
     match type_.WhichOneof("type_kind"):

@@ -1,4 +1,4 @@
-"""JSON data as values of its declared type, which is what expressions compute with."""
+"""Converts JSON data to CEL values according to its declared type."""
 
 import base64
 import re
@@ -23,13 +23,15 @@ _PART = re.compile(r"([0-9]+)(?:\.([0-9]*))?\s*(ns|us|µs|μs|ms|s|m|h|d|w)", re
 
 
 class Values:
-    """Converts the objects of one request; a part that is seen twice is converted once."""
+    """Converts the objects of one request to CEL values, converting shared parts only once."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[int, int], tuple[Any, Any]] = {}
 
     def convert(self, value: Any, declared: Declared) -> Any:
-        """Raises CelEvaluationError for data that CEL cannot hold."""
+        """Return the CEL value of JSON data. Raises CelEvaluationError if CEL cannot represent
+        it.
+        """
         if not isinstance(value, (dict, list)):
             return _scalar(value, declared)
         key = (id(value), id(declared))
@@ -63,7 +65,9 @@ class Values:
 
 
 def _scalar(value: Any, declared: Declared) -> Any:
-    """As it is where it does not fit its type: validation says so, not this."""
+    """Convert a scalar. One of the wrong type is returned unchanged, for schema validation to
+    report.
+    """
     if isinstance(value, str):
         match declared.kind:
             case "timestamp":
@@ -84,7 +88,7 @@ def _scalar(value: Any, declared: Declared) -> Any:
 
 
 def _undeclared(value: Any) -> Any:
-    """Data that no schema describes: expressions can only compare the whole that it is in."""
+    """Convert data that has no schema. Expressions can only compare the value that contains it."""
     if isinstance(value, str):
         return _text(value)
     if isinstance(value, list):
@@ -95,9 +99,9 @@ def _undeclared(value: Any) -> Any:
 
 
 def _text(value: str) -> str:
-    """The CEL library ends a text at its first NUL, and cannot take half a character."""
+    """Reject strings that the CEL library cannot take: those with a NUL or a lone surrogate."""
     if "\0" in value or not (value.isascii() or _is_unicode(value)):
-        raise CelEvaluationError("a text with a NUL or a lone surrogate cannot be evaluated")
+        raise CelEvaluationError("a string with a NUL or a lone surrogate cannot be evaluated")
     return value
 
 
@@ -117,13 +121,13 @@ def _timestamp(text: str, format_: str) -> Timestamp:
 
 
 def _fraction(text: str) -> int:
-    """Billionths of a second, exactly: floats of today's moments end at the microsecond."""
+    """Return a timestamp's fraction in exact nanoseconds; a float would keep only microseconds."""
     match = re.search(r"\.([0-9]+)", text)
     return int(match[1][:9].ljust(9, "0")) if match else 0
 
 
 def duration(text: str) -> Duration:
-    """As Go writes them, and with days and weeks. Raises CelEvaluationError."""
+    """Parse a Go duration, also allowing days and weeks. Raises CelEvaluationError."""
     sign, unsigned = (-1, text[1:]) if text.startswith("-") else (1, text.removeprefix("+"))
     parts = list(_PART.finditer(unsigned))
     if unsigned != "0" and (not parts or "".join(part[0] for part in parts) != unsigned.strip()):

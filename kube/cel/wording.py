@@ -1,4 +1,4 @@
-"""Rewrites the CEL library's errors as upstream words them: tools and tests match that."""
+"""Rewrites the CEL library's errors in upstream's wording, which tools and tests match."""
 
 import re
 from typing import Final
@@ -25,7 +25,7 @@ def compile_error(text: str) -> str:
 
 
 def _name_target(error: re.Match[str]) -> str:
-    """What a method was called on stands before its arguments: `'list(string).(int)'`."""
+    """Move a method's receiver type in front of its argument types: `'list(string).(int)'`."""
     before, function, types, shown, source, dots = error.groups()
     if not source[: len(dots)].endswith(f".{function}"):
         return error[0]

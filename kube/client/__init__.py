@@ -1,4 +1,4 @@
-"""Talking to an API server: transports, kubeconfigs, the client."""
+"""The Kubernetes API client, with its transports and kubeconfig support."""
 
 from podling.compat import old_names
 

@@ -1,8 +1,8 @@
-"""The REST client: objects in, objects out, over any transport.
+"""The REST client, which sends and receives objects over any transport.
 
-Every call raises a subclass of `podling.kube.objects.errors.ApiError` if the server says no, and
-`TransportError` if no complete answer came; a write may then have happened or not. Nothing is tried
-again here: the caller knows whether that is safe.
+Every call raises a subclass of `podling.kube.objects.errors.ApiError` if the server refuses, and
+`TransportError` if no complete response arrived, in which case a write may or may not have
+happened. Nothing is retried here, because only the caller knows whether that is safe.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
@@ -32,7 +32,7 @@ MERGE_PATCH: Final = "application/merge-patch+json"
 STRATEGIC_MERGE_PATCH: Final = "application/strategic-merge-patch+json"
 
 ANY_VERSION: Final = "0"
-"""As a resourceVersion of a read: the server may answer from its cache, without a quorum read."""
+"""The resourceVersion that lets the server answer a read from its cache, without a quorum read."""
 
 PAGE: Final = 500
 """Objects per page of a list, as client-go requests them."""
@@ -40,20 +40,22 @@ PAGE: Final = 500
 
 @dataclass(frozen=True, slots=True)
 class ObjectList:
-    """What a list says: the objects as of one revision."""
+    """The result of a list request: the objects as of one revision."""
 
     items: list[Object]
     resource_version: str
-    """Watching from here misses nothing and repeats nothing."""
+    """The list's revision. A watch started from it misses nothing and repeats nothing."""
 
 
 class Client:
-    """Authenticates as one identity, which is the transport's."""
+    """A Kubernetes API client. It authenticates with the credentials of its transport."""
 
     def __init__(
         self, transport: Transport, *, user_agent: str, request_timeout: float = 30.0
     ) -> None:
-        """`request_timeout`: seconds for a whole answer, or for a watch or log to begin."""
+        """`request_timeout` is the seconds allowed for a whole response, or for a watch or log to
+        begin.
+        """
         self._transport = transport
         self._user_agent = user_agent
         self._timeout = request_timeout
@@ -67,7 +69,7 @@ class Client:
         resource_version: str = "",
         subresource: str = "",
     ) -> Object:
-        """The newest state; with ANY_VERSION one that the server has at hand, perhaps older."""
+        """Return the object's latest state, or with ANY_VERSION a cached and possibly older one."""
         query = _present(resourceVersion=resource_version)
         return await self._call("GET", kind.path(namespace, name, subresource), query)
 
@@ -81,7 +83,9 @@ class Client:
         limit: int = 0,
         resource_version: str = "",
     ) -> ObjectList:
-        """All objects that match, fetched in pages of at most `limit` (0: of a usual size)."""
+        """Return all matching objects, fetched in pages of at most `limit` (0: the default page
+        size).
+        """
         items: list[Object] = []
         revision = ""
         pages = self.pages(
@@ -108,7 +112,7 @@ class Client:
         limit: int = 0,
         resource_version: str = "",
     ) -> AsyncGenerator[ObjectList, None]:
-        """The pages of a list, all of the same revision."""
+        """Yield the pages of a list, all from the same revision."""
         query = {"limit": str(limit or PAGE)} | _present(
             labelSelector=label_selector,
             fieldSelector=field_selector,
@@ -129,14 +133,14 @@ class Client:
             query["continue"] = token
 
     async def create(self, kind: Kind, obj: Object, namespace: str = "") -> Object:
-        """`namespace` is needed only where the object does not name its own."""
+        """Create the object. `namespace` is needed only if the object does not name its own."""
         path = kind.path(namespace or meta.namespace(obj))
         return await self._call("POST", path, body=_encode(obj))
 
     async def create_subresource(
         self, kind: Kind, name: str, subresource: str, obj: Object, namespace: str = ""
     ) -> Object:
-        """Such as a pod's `binding` or `eviction`."""
+        """POST an object to a subresource, such as a pod's `binding` or `eviction`."""
         return await self._call("POST", kind.path(namespace, name, subresource), body=_encode(obj))
 
     async def update(self, kind: Kind, obj: Object, subresource: str = "") -> Object:
@@ -174,7 +178,8 @@ class Client:
     ) -> Object:
         """Delete the object; `uid` and `resource_version` make it conditional (Conflict).
 
-        Returns the object, which may live on until its grace and finalizers are done, or a Status.
+        Returns a Status, or the object, which may remain until its grace period and finalizers are
+        done.
         """
         preconditions = _given(uid=uid, resourceVersion=resource_version)
         options = {"apiVersion": "v1", "kind": "DeleteOptions"} | _given(
@@ -195,11 +200,12 @@ class Client:
         timeout_seconds: int = 0,
         bookmarks: bool = True,
     ) -> AbstractAsyncContextManager[AsyncIterator[WatchEvent]]:
-        """What happens after `resource_version`; without one, also what there is now.
+        """Watch the changes after `resource_version`; without one, start with the existing objects.
 
         Use `async with client.watch(...) as events: async for event in events`. Iteration ends when
-        the server ends the watch in good order, as after `timeout_seconds`. An ERROR event is
-        raised: Expired says that history does not reach back to `resource_version`.
+        the server ends the watch cleanly, for example after `timeout_seconds`. An ERROR event is
+        raised as an exception: Expired means that history does not reach back to
+        `resource_version`.
         """
         query = {"watch": "true"} | _present(
             resourceVersion=resource_version,
@@ -229,7 +235,9 @@ class Client:
         content_type: str = JSON,
         accept: str = JSON,
     ) -> HttpResponse:
-        """Any request; the answer as it comes, if its status says success."""
+        """Send any request and return the undecoded response. Raises ApiError unless it is a
+        success.
+        """
         request = self._request(method, path, query, body, content_type, accept)
         response = await self._transport.request(request, timeout=self._timeout)
         if response.status >= 300:
@@ -258,9 +266,9 @@ class Client:
         try:
             answer = orjson.loads(response.body)
         except ValueError as error:
-            raise TransportError(f"{method} {path}: the answer is not JSON: {error}") from error
+            raise TransportError(f"{method} {path}: the response is not JSON: {error}") from error
         if not isinstance(answer, dict):
-            raise TransportError(f"{method} {path}: the answer is not an object")
+            raise TransportError(f"{method} {path}: the response is not an object")
         return answer
 
     def _request(
@@ -287,13 +295,13 @@ async def _events(stream: HttpStream) -> AsyncGenerator[WatchEvent, None]:
                     raise ApiError.from_status(event.object)
                 yield event
     except FrameError as error:
-        raise TransportError(f"the watch is not readable: {error}") from error
+        raise TransportError(f"cannot decode the watch: {error}") from error
     if decoder.partial:
         raise TransportError("the watch ended in the middle of an event")
 
 
 def error_from(status: int, body: bytes) -> ApiError:
-    """What an answer that is no success says: its Status, or failing that its text."""
+    """Build the ApiError for a failed response, from its Status object or else from its text."""
     try:
         answer: Any = orjson.loads(body)
     except ValueError:

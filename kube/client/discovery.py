@@ -1,4 +1,4 @@
-"""Which kinds an API server serves: the built-in ones, and custom resources."""
+"""API discovery: lists the built-in and custom kinds that an API server serves."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -15,14 +15,14 @@ AGGREGATED: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDisc
 
 @dataclass(frozen=True, slots=True)
 class ServedKind:
-    """One kind in one version, and what can be done with it."""
+    """One version of a served kind, and the verbs that it supports."""
 
     kind: Kind
     verbs: frozenset[str]
 
 
 async def served_kinds(client: Client) -> list[ServedKind]:
-    """Everything that is served; of each kind the version that the server prefers comes first.
+    """Return all served kinds, with each kind's preferred version first.
 
     Raises ApiError or TransportError.
     """

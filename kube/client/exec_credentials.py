@@ -1,4 +1,4 @@
-"""Credentials that a program hands out: the `exec` of a kubeconfig's user.
+"""Runs exec credential plugins, which a kubeconfig names in its user's `exec` field.
 
 This is how managed clusters sign people in. Source: the page "Authenticating", section "client-go
 credential plugins".
@@ -12,19 +12,23 @@ from pathlib import Path
 from typing import Any, Final
 
 SECONDS: Final = 60.0
-"""Seconds for the program, which may call a server of its own; it gets no terminal for prompts."""
+"""Timeout of the plugin, which may call a server of its own. It gets no terminal for prompts."""
 VERSIONS: Final = ("client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1")
 
 
 class ExecError(Exception):
-    """The program gave no credentials; the text says why, and how to install it if it is known."""
+    """The plugin returned no credentials. The message says why, with an install hint if there is
+    one.
+    """
 
 
 def fetch(config: Mapping[str, Any], folder: Path) -> dict[str, str]:
-    """Run the program; its `status`: `token`, or `clientCertificateData` and `clientKeyData`.
+    """Run the plugin and return its `status`: `token`, or `clientCertificateData` and
+    `clientKeyData`.
 
-    `folder` is the kubeconfig's, where a relative path begins. They are fetched once: a client that
-    runs longer than they are valid has to fetch them again. Raises ExecError.
+    `folder` is the kubeconfig's directory, against which a relative command is resolved.
+    Credentials are not refreshed: a client that outlives them must fetch them again. Raises
+    ExecError.
     """
     version, command = config.get("apiVersion"), str(config.get("command") or "")
     if version not in VERSIONS:
@@ -43,10 +47,10 @@ def fetch(config: Mapping[str, Any], folder: Path) -> dict[str, str]:
         )
         status = json.loads(done.stdout)["status"]
     except FileNotFoundError:
-        raise ExecError(f"{command} is not there. {config.get('installHint') or ''}") from None
+        raise ExecError(f"{command} was not found. {config.get('installHint') or ''}") from None
     except subprocess.CalledProcessError as error:
         said = error.stderr.decode(errors="replace").strip()
-        raise ExecError(f"{command} ended with {error.returncode}: {said}") from None
+        raise ExecError(f"{command} exited with code {error.returncode}: {said}") from None
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ExecError(str(error)) from None
     except (ValueError, KeyError, TypeError):

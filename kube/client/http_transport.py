@@ -1,24 +1,24 @@
-"""HTTPS to one of several equal API servers, over aiohttp.
+"""An aiohttp transport that sends HTTPS requests to one of several equivalent API servers.
 
-It sticks to one server and leaves it, for the next in the ring, when the server
+It stays with one server, and fails over to the next in the list when that server:
 
-* cannot be connected to: the request goes to the next one, whatever its method;
-* does not answer a request in time. A stopped process accepts bytes for ever, so this is the only
-  sign it gives. The request fails (it may yet be carried out), and everything else open on that
-  server is aborted with it: watches resume elsewhere;
-* breaks a connection: a GET goes to the next one, a write fails, because it may have happened;
-* answers a GET with 503 while another one answers it properly: it is leaving, or cut off.
+* refuses the connection. The request goes to the next server, whatever its method.
+* does not respond in time, which is the only sign that a stopped process gives. The request fails
+  (it may still be carried out), and everything else open on that server is aborted, so that
+  watches resume elsewhere.
+* breaks a connection. A GET goes to the next server; a write fails, because it may have happened.
+* responds 503 to a GET that another server serves, which means it is shutting down or cut off.
 
-As an idle watch sends nothing, a server that still has streams is probed at `/livez` whenever
-nothing has come from it for `probe_interval`.
+An idle watch sends nothing, so a server with open streams is probed at `/livez` whenever it has
+been silent for `probe_interval`.
 
-Many clients that lose one server shake hands with the next at the same time. So each does that with
-few connections at a time, and waits longer for the next one after a timeout: giving up
-early only leaves the server dead connections to work through. A server that sends on its other
-connections meanwhile is busy, not gone, and is not left until patience ends.
+Many clients that lose one server all connect to the next at the same time. So each client opens
+only a few connections at a time, and waits longer after each connect timeout: giving up early only
+leaves the server more dead connections to work through. A server that keeps sending on its other
+connections is busy, not gone, and is kept until the connect timeout reaches its cap.
 
-With a single endpoint "the next" is the same address on new connections: behind one listener
-shared by several servers that is another server.
+With a single endpoint, failing over means new connections to the same address, which reach another
+server if several share one listener.
 """
 
 import asyncio
@@ -43,51 +43,60 @@ log = logging.getLogger(__name__)
 PROBE: Final = HttpRequest("GET", "/livez", headers={"Accept": "*/*"})
 
 CONNECT_SHARE: Final = 0.8
-"""Of the time for a request, what may be spent on its connection."""
+"""The share of a request's timeout that may be spent on connecting."""
 
 _REFUSED: Final = (
     aiohttp.ClientConnectorError,
     aiohttp.ConnectionTimeoutError,
     aiohttp.ServerFingerprintMismatch,
 )
-"""Nothing was sent, so that even a write may be tried elsewhere."""
+"""Errors that occur before anything is sent, so that even a write may be retried elsewhere."""
 
 _BROKEN: Final = (aiohttp.ClientError, OSError, RuntimeError)
-"""aiohttp raises RuntimeError for a request on a session that was closed meanwhile."""
+"""Errors of a broken connection. aiohttp raises RuntimeError if its session was closed
+meanwhile.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class HttpTransportConfig:
-    """All times in seconds."""
+    """Timeouts, limits and credentials of an `HttpTransport`. Times are in seconds."""
 
     connect_timeout: float = 2.0
-    """For TCP and TLS together; doubled each time it passes, until a server answers."""
+    """Timeout for TCP and TLS together. It doubles each time it expires, until a server
+    responds.
+    """
     connect_timeout_cap: float = 16.0
     handshakes: int = 4
-    """Connections that are being made at a time."""
+    """Most connections that may be in the middle of connecting at once."""
     max_requests: int = 1024
-    """Requests in flight, streams not counted; the timeout of any further one has not begun."""
+    """Most requests in flight, not counting streams. Further ones wait before their timeout
+    starts.
+    """
     keep_alive: float = 60.0
-    """How long an unused connection is kept."""
+    """Time that an idle connection is kept open."""
     probe_interval: float = 1.0
     """Seconds without data from a server with open streams, after which it is probed."""
     probe_timeout: float = 1.5
     server_name: str = ""
-    """Expected in the server's certificate; empty: the endpoint's host."""
+    """The name expected in the server's certificate (default: the endpoint's host)."""
     token: str = field(default="", repr=False)
     """Bearer token, for authentication without a client certificate."""
 
 
 class _Connection(ResponseHandler):
-    """Connections are aborted, not closed. Over TLS aiohttp would send close_notify and forget it,
-    and a stopped server never answers that: the socket would outlive the transport."""
+    """A connection that is aborted instead of closed.
+
+    Over TLS, aiohttp would send close_notify and forget the connection. A stopped server never
+    responds to that, so the socket would outlive the transport.
+    """
 
     def close(self) -> None:
         self.abort()
 
 
 class _Connector(aiohttp.TCPConnector):
-    """Makes no more connections at a time than `handshakes` lets it."""
+    """A connector that limits concurrent connection attempts with the semaphore `handshakes`."""
 
     def __init__(self, handshakes: asyncio.Semaphore, tls: ssl.SSLContext | None, keep: float):
         super().__init__(ssl=tls or False, limit=0, keepalive_timeout=keep)
@@ -98,13 +107,13 @@ class _Connector(aiohttp.TCPConnector):
     ) -> ResponseHandler:
         async with self._handshakes:
             if self.closed:
-                left = OSError(errno.ECONNABORTED, "the server was left meanwhile")
+                left = OSError(errno.ECONNABORTED, "the client failed over to another server")
                 raise aiohttp.ClientConnectorError(req.connection_key, left)
             return await super()._create_connection(req, traces, timeout)
 
 
 class _Server:
-    """All connections to one endpoint, from choosing it to leaving it."""
+    """All connections to one endpoint, from when it is chosen until the transport fails over."""
 
     def __init__(self, endpoint: str, connector: _Connector, config: HttpTransportConfig) -> None:
         self.endpoint = endpoint
@@ -122,7 +131,7 @@ class _Server:
         self._session._retry_connection = False
         self.streams: set[_Stream] = set()
         self.heard = asyncio.get_running_loop().time()
-        """Loop time of the last byte that came."""
+        """The event loop time at which the last byte was received."""
         self.answered = False
 
     async def send(self, request: HttpRequest, connect_timeout: float) -> aiohttp.ClientResponse:
@@ -142,7 +151,7 @@ class _Server:
         self.heard = asyncio.get_running_loop().time()
 
     def abort_streams(self, why: str) -> None:
-        """A reader that waits for the next chunk of one gets a TransportError immediately."""
+        """Abort all open streams, so that their readers get a TransportError immediately."""
         for stream in tuple(self.streams):
             stream.abort(why)
 
@@ -153,7 +162,7 @@ class _Server:
 
 
 class _Stream:
-    """One answer that is read while it is written."""
+    """A streamed response, which is read while the server is still writing it."""
 
     def __init__(self, server: _Server, response: aiohttp.ClientResponse) -> None:
         self._server = server
@@ -215,7 +224,7 @@ class HttpTransport:
         tls: ssl.SSLContext | None,
         config: HttpTransportConfig | None = None,
     ) -> None:
-        """`tls` carries the authority to trust and the client's certificate; None for http."""
+        """`tls` holds the CA to trust and the client certificate; pass None for plain HTTP."""
         if not endpoints:
             raise ValueError("no API server to talk to: the list of endpoints is empty")
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
@@ -227,7 +236,7 @@ class HttpTransport:
         self._handshakes = asyncio.Semaphore(self._config.handshakes)
         self._requests = asyncio.Semaphore(self._config.max_requests)
         self._complained: set[str] = set()
-        """Endpoints whose failure was logged since their last answer."""
+        """Endpoints whose failure has been logged since they last responded."""
         #: Servers that were left and whose connections are being aborted.
         self._left: set[_Server] = set()
         self._comparing = False
@@ -299,7 +308,7 @@ class HttpTransport:
     async def _compare(
         self, server: _Server, request: HttpRequest, answer: _A, finish: _Finish[_A]
     ) -> _A:
-        """`server` answered 503: try the others, and fail over if one answers otherwise."""
+        """After a 503 from `server`, try the other servers, and fail over if one of them serves."""
         if self._comparing or server is not self._server:
             return answer
         self._comparing = True
@@ -315,7 +324,9 @@ class HttpTransport:
     async def _ask_other(
         self, server: _Server, step: int, request: HttpRequest, finish: _Finish[_A]
     ) -> _A | None:
-        """The answer of the one `step` further on, which is then used, or None for a 503 too."""
+        """Try the server `step` places further on. Switch to it and return its response, or return
+        None if it does not serve either.
+        """
         chosen = (self._chosen + step) % len(self._endpoints)
         other = self._open(chosen)
         try:
@@ -358,7 +369,9 @@ class HttpTransport:
         return _Server(self._endpoints[chosen], connector, self._config)
 
     def _is_busy(self, server: _Server, error: Exception, began: float) -> bool:
-        """Whether `server` only had no time for one more connection; the next may take longer."""
+        """Whether `server` is alive but too busy to accept a connection. Doubles the connect
+        timeout.
+        """
         if server is not self._server or not isinstance(error, aiohttp.ConnectionTimeoutError):
             return False
         cap = self._config.connect_timeout_cap
@@ -367,7 +380,7 @@ class HttpTransport:
         return patient and server.heard > began
 
     def _leave(self, server: _Server, why: str) -> None:
-        """Abort all that is open on `server` and use the next one from now on."""
+        """Fail over: abort everything open on `server` and use the next one from now on."""
         if server is not self._server:
             return
         self._server = None
@@ -376,7 +389,13 @@ class HttpTransport:
             self._complained.add(server.endpoint)
             # One that has never answered may only be starting.
             level = logging.WARNING if server.answered else logging.INFO
-            log.log(level, "leaving API server %s for %s: %s", server.endpoint, self.endpoint, why)
+            log.log(
+                level,
+                "failing over from API server %s to %s: %s",
+                server.endpoint,
+                self.endpoint,
+                why,
+            )
         server.abort_streams(why)
         self._left.add(server)
         self._tasks.spawn(self._discard(server), name=f"leave {server.endpoint}")

@@ -1,8 +1,8 @@
-"""Reads a kubeconfig and makes the transport it describes.
+"""Reads a kubeconfig and creates the transport that it describes.
 
-Of a kubeconfig's many ways to say who one is, client certificates (data or files), bearer tokens
-and programs that hand out either are known here; anything else in use by the current context is
-refused by name.
+The supported credentials are client certificates (inline or in files), bearer tokens, and exec
+plugins that return either. If the current context uses anything else, the error names it.
+
 Source: the page "Organizing Cluster Access Using kubeconfig Files".
 """
 
@@ -28,31 +28,33 @@ _UNKNOWN_WAYS: Final = ("auth-provider", "username", "tokenFile")
 
 
 class KubeconfigError(ValueError):
-    """The file cannot be used; the text says which one and why."""
+    """The kubeconfig cannot be used. The message names the file and the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Kubeconfig:
-    """What the current context says."""
+    """The server and credentials of a kubeconfig's current context."""
 
     server: str
     """URL of the API server."""
     namespace: str = "default"
     user: str = ""
-    """The name of the user entry, which is not who the server takes one for."""
+    """The name of the kubeconfig's user entry, which is not the user name that the server sees."""
     ca: bytes = b""
-    """Certificates to trust, in PEM; empty: the system's."""
+    """The CA bundle in PEM (default: the system's trust store)."""
     server_name: str = ""
-    """Expected in the server's certificate, if not the host in `server`."""
+    """The name expected in the server's certificate (default: the host in `server`)."""
     insecure: bool = False
-    """Trust any certificate."""
+    """Whether to skip verifying the server's certificate."""
     certificate: bytes = b""
     key: bytes = field(default=b"", repr=False)
-    """The client's, in PEM."""
+    """The private key of the client certificate, in PEM."""
     token: str = field(default="", repr=False)
 
     def ssl_context(self) -> ssl.SSLContext | None:
-        """None for a server without TLS. Raises KubeconfigError for unusable certificates."""
+        """Return the TLS context, or None for plain HTTP. Raises KubeconfigError for bad
+        certificates.
+        """
         if not self.server.startswith("https:"):
             return None
         try:
@@ -79,7 +81,7 @@ def load(path: str | Path) -> Kubeconfig:
 
 
 def parse(text: bytes, path: str | Path) -> Kubeconfig:
-    """`path` is for messages, and for file names in it that are relative."""
+    """Parse a kubeconfig. `path` is used in error messages and to resolve relative file names."""
     reader = _Reader(path)
     try:
         return reader.read(config_files.parse(text, config_files.without_numbers))
@@ -92,7 +94,9 @@ def transport(
     endpoints: Sequence[str] = (),
     settings: HttpTransportConfig | None = None,
 ) -> HttpTransport:
-    """A transport as `config` says; `endpoints` are equal servers to use in place of its one."""
+    """Create the transport for `config`. `endpoints` are equivalent servers to use instead of its
+    own.
+    """
     settings = settings or HttpTransportConfig()
     if config.server_name and not settings.server_name:
         settings = replace(settings, server_name=config.server_name)
@@ -138,7 +142,7 @@ class _User(Struct, rename="kebab"):
 
 
 class _Reader:
-    """Reads one file; its messages name the file and the entry."""
+    """Reads one kubeconfig file. Its errors name the file and the entry."""
 
     def __init__(self, path: str | Path) -> None:
         self._path = path
@@ -188,7 +192,9 @@ class _Reader:
         raise self._error(f"has no {noun} {name!r}")
 
     def _data(self, entry: _Cluster | _User, key: str) -> bytes:
-        """`key-data` in base 64, which may be wrapped, or else the file `key`."""
+        """Return the base64 field `<key>-data`, which may span lines, or else the contents of file
+        `key`.
+        """
         name = key.replace("-", "_")
         data, file = getattr(entry, f"{name}_data"), getattr(entry, name)
         try:
@@ -205,7 +211,9 @@ class _Reader:
 
 
 def _load_chain(context: ssl.SSLContext, chain: bytes) -> None:
-    """OpenSSL reads certificates with keys from files only: one of mode 0600, then removed."""
+    """Load a certificate and key through a temporary 0600 file, because OpenSSL reads them only
+    from files.
+    """
     handle, path = tempfile.mkstemp(suffix=".pem")
     try:
         with os.fdopen(handle, "wb") as file:

@@ -1,7 +1,7 @@
-"""How bytes reach an API server: over HTTPS, or called in the same process.
+"""The interface that carries requests to an API server, over HTTPS or within the process.
 
-The client depends on this interface only. A simulation and a component that shares the API server's
-process hand in a transport without sockets; all others use `HttpTransport`.
+The client depends only on this interface. Simulations, and components that share the API server's
+process, use a transport without sockets; all others use `HttpTransport`.
 """
 
 from collections.abc import AsyncIterator, Mapping
@@ -14,9 +14,9 @@ class HttpRequest:
     """One request to an API server."""
 
     method: str
-    """Upper case."""
+    """The HTTP method, in upper case."""
     path: str
-    """Absolute, percent-encoded, without the query: `/api/v1/namespaces/default/pods`."""
+    """The absolute, percent-encoded path without the query: `/api/v1/namespaces/default/pods`."""
     query: Mapping[str, str] = field(default_factory=dict)
     """Decoded parameters."""
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -25,19 +25,20 @@ class HttpRequest:
 
 @dataclass(frozen=True, slots=True)
 class HttpResponse:
-    """A whole answer."""
+    """A complete response from an API server."""
 
     status: int
     headers: Mapping[str, str]
-    """Names in lower case."""
+    """The headers, with names in lower case."""
     body: bytes
 
 
 class HttpStream(Protocol):
-    """An answer that is read while it is being written: a watch, or a log that is followed.
+    """A streamed response, such as a watch or a followed log.
 
-    Iterating gives pieces of the body as they come, cut anywhere. It ends when the server ends it
-    and raises TransportError if the connection is lost. `close()` ends it from this side.
+    Iterating yields chunks of the body as they arrive, split at arbitrary points. Iteration ends
+    when the server ends the response, and raises TransportError if the connection is lost.
+    `close()` ends it from the client's side.
     """
 
     @property
@@ -52,14 +53,14 @@ class HttpStream(Protocol):
 
 
 class TransportError(Exception):
-    """The server could not be reached, or the connection broke before the answer was complete.
+    """The server could not be reached, or the connection broke before the response was complete.
 
     A request that writes may or may not have been carried out.
     """
 
 
 class Transport(Protocol):
-    """Carries requests to one API server, or to one of several equal ones."""
+    """Carries requests to one API server, or to one of several equivalent ones."""
 
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
         """Send and wait for the whole response, of any status, for at most `timeout` seconds.
@@ -68,7 +69,7 @@ class Transport(Protocol):
         """
 
     async def stream(self, request: HttpRequest, *, timeout: float) -> HttpStream:
-        """Send and wait, for at most `timeout` seconds, until the answer begins."""
+        """Send a request and wait at most `timeout` seconds for its streamed response to begin."""
 
     async def close(self) -> None:
         """Close all connections."""

@@ -1,11 +1,11 @@
-"""Who may use a connection now, where there is more to follow than there are connections.
+"""Lets many watches take turns on a limited number of connections.
 
-Over HTTP/1.1 every open watch has a connection to itself. A client of many single objects lets
-them take turns: each is watched for a short while from where its last watch ended, so nothing is
-missed, only notified later.
+Over HTTP/1.1, every open watch needs its own connection. A client that watches many single objects
+watches each for a short while, resuming where its last watch ended, so changes are delayed but
+never missed.
 
-Worked example, with 2 connections and 2 s a turn: two objects are watched all the time; of six,
-each is watched every 6 s.
+For example, with 2 connections and turns of 2 s, two objects are watched all the time, and each of
+six objects is watched every 6 s.
 """
 
 import asyncio
@@ -19,14 +19,18 @@ WATCH_SECONDS: Final = (300, 600)
 
 
 class WatchTurns(Protocol):
-    """Hands out connections."""
+    """Decides when a watch may use a connection, and for how long."""
 
     def take(self) -> AbstractAsyncContextManager[int]:
-        """A connection, when there is one; gives the seconds for which a watch may use it."""
+        """Wait for a connection. The context manager yields the seconds that the watch may use
+        it.
+        """
 
 
 class OwnConnections:
-    """Every watch has a connection immediately, for as long as it lasts."""
+    """`WatchTurns` that give every watch its own connection immediately, for as long as it
+    lasts.
+    """
 
     def __init__(self, rng: Random) -> None:
         self._rng = rng
@@ -37,12 +41,13 @@ class OwnConnections:
 
 
 class SharedConnections:
-    """`count` connections for any number of watches, first come, first served."""
+    """`WatchTurns` that share `count` connections among all watches, first come, first served."""
 
     def __init__(self, count: int, *, alone: int = 30, crowded: int = 2) -> None:
-        """Seconds of a watch while no other waits, and while one does.
+        """`alone` is the length of a turn in seconds when no other watch waits, `crowded` when one
+        does.
 
-        What is new may have to wait for `alone` seconds once, hence a short one.
+        A new watch may have to wait `alone` seconds once, so that should be short too.
         """
         self._free = asyncio.Semaphore(count)
         self._alone = alone

@@ -1,1 +1,1 @@
-"""What control loops are made of: reflectors, informers, work queues, leader election, events."""
+"""Building blocks of controllers: reflectors, informers, work queues, leader election, Events."""

@@ -1,4 +1,4 @@
-"""The awaitable face of the work queue: it waits for keys and for delays on the event loop."""
+"""The asyncio wrapper of the work queue, which waits for keys and delays on the event loop."""
 
 import asyncio
 from collections import deque
@@ -24,7 +24,7 @@ class AsyncWorkQueue:
 
     @property
     def idle(self) -> bool:
-        """Nothing is ready, delayed or being worked on."""
+        """Whether no key is ready, delayed or being processed."""
         return self._queue.idle
 
     def add(self, key: str) -> None:

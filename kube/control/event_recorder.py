@@ -1,7 +1,7 @@
 """Records what a component did, and why, as Events about the object concerned.
 
-Recording never waits and never fails: a background task writes, what is the same is counted, and
-when the API server is slow or away, what exceeds the queue is dropped and logged.
+Recording never blocks and never fails. A background task writes the Events, repeats are counted,
+and if the API server is slow or unreachable, Events that overflow the queue are dropped and logged.
 """
 
 import asyncio
@@ -29,25 +29,25 @@ NORMAL: Final = "Normal"
 WARNING: Final = "Warning"
 
 MAX_WAITING: Final = 10_000
-"""Series that wait to be written; further ones are dropped."""
+"""Most Event series that may wait to be written; further ones are dropped."""
 BATCH: Final = 128
-"""Events that are created together: as many as fit in one transaction of the store."""
+"""Most Events created in one batch, which is as many as fit in one store transaction."""
 MAX_SERIES: Final = 4096
-"""Event series that are kept for counting."""
+"""Most Event series remembered in order to count repeats."""
 TRIES: Final = 5
-"""Attempts to write one Event to a server that cannot be reached, a growing time apart."""
+"""Attempts, with growing delays, to write one Event to an unreachable server."""
 FIRST_PAUSE: Final = 0.2
 FLUSH_DEADLINE: Final = 2.0
-"""Seconds that `stop` spends on what is still waiting."""
+"""Seconds that `stop` spends writing the Events that are still queued."""
 _TRANSIENT: Final = frozenset({429, 503, 504})
-"""The codes of a server that is busy or has no leader."""
+"""The status codes of a server that is busy or has no leader."""
 
 #: Creates new Events together; False means that they have to be created one by one.
 CreateAll = Callable[[Sequence[Object]], Awaitable[bool]]
 
 
 class EventRecorder:
-    """A component; Events may be recorded before it is started."""
+    """The component that queues and writes Events. They may be recorded before it is started."""
 
     def __init__(
         self,
@@ -59,10 +59,11 @@ class EventRecorder:
         delay: float = 0.0,
         create_all: CreateAll | None = None,
     ) -> None:
-        """`component` is the reporting source (`kubelet`), `host` its node.
+        """`component` is the reporting source, such as `kubelet`, and `host` is its node.
 
-        `delay`: seconds for which writes yield to the work that a first Event announces.
-        `create_all` is offered by an API server in the same process.
+        `delay` is the seconds to wait before writing, so that the work that an Event announces goes
+        first. `create_all` creates Events in batches, and is offered by an API server in the same
+        process.
         """
         self._create_all = create_all
         self._delay = delay
@@ -83,7 +84,9 @@ class EventRecorder:
         return f"events/{self._component}"
 
     def named(self, component: str) -> "EventRecorder":
-        """Records for another component of this process; this recorder writes for both."""
+        """Return a recorder that reports as another component but shares this one's queue and
+        writer.
+        """
         other = copy.copy(self)
         other._component = component
         return other
@@ -91,10 +94,11 @@ class EventRecorder:
     def event(
         self, obj: Object, type_: str, reason: str, message: str, *, field_path: str = ""
     ) -> None:
-        """Something happened to `obj`.
+        """Record an Event about `obj`.
 
         `type_` is NORMAL or WARNING, `reason` a CamelCase word for programs and `message` a
-        sentence for people; `field_path` names a part of it, such as `spec.containers{web}`.
+        sentence for people. `field_path` names a part of the object, such as
+        `spec.containers{web}`.
         """
         try:
             what = event_series.happening(self._component, obj, type_, reason, message, field_path)
@@ -115,7 +119,7 @@ class EventRecorder:
         self._tasks.spawn(self._write_all(), name="write")
 
     async def stop(self) -> None:
-        """Write what waits, for a short while, and end."""
+        """Flush the queued Events, for at most FLUSH_DEADLINE seconds, and stop."""
         try:
             async with asyncio.timeout(FLUSH_DEADLINE):
                 await self._tasks.close()
@@ -135,7 +139,7 @@ class EventRecorder:
 
     async def _write_next(self) -> None:
         for component, count in self._dropped.items():
-            log.warning("%s: dropped %d events, too many at a time", component, count)
+            log.warning("%s: dropped %d events because the queue is full", component, count)
         self._dropped.clear()
         oldest = list(itertools.islice(self._waiting.values(), BATCH if self._create_all else 1))
         new = [series for series in oldest if not series.written]
@@ -161,13 +165,15 @@ class EventRecorder:
         return True
 
     def _finish(self, series: Series, counted: int) -> None:
-        """The series stays in the queue if it happened again while it was written."""
+        """Mark a series as written. It stays queued if it recurred during the write."""
         series.written = counted
         if series.count == counted or series.throttled:
             del self._waiting[series.namespace, series.name]
 
     async def _write(self, series: Series) -> None:
-        """Raises ApiError or TransportError after `TRIES`."""
+        """Write one Event, retrying transient failures up to `TRIES` times. Raises ApiError or
+        TransportError.
+        """
         pause = FIRST_PAUSE
         for attempt in range(TRIES):
             try:

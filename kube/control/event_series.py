@@ -1,15 +1,14 @@
-"""Which Event objects are written for what happened; pure.
+"""Deduplicates, combines and rate-limits events to decide which Event objects to write. Pure.
 
-The same event repeated for the same object is one Event whose `count` and `lastTimestamp`
-grow:
+The same event repeated for the same object is one Event whose `count` and `lastTimestamp` grow:
 
     back-off restarting a     ->  Create  count 1
     back-off restarting a     ->  Bump    count 2
     back-off restarting b     ->  Create  count 1
 
-Events that differ only in their message are similar. Many of them are combined into one, and after
-a burst they are still counted, but rarely written. Source: client-go's EventCorrelator, whose rate
-limit is for all reasons together, so that a flood of one hides the others.
+Events that differ only in their message are similar. Many similar events are combined into one, and
+after a burst they are still counted but rarely written. This follows client-go's EventCorrelator,
+except that its rate limit covers all reasons together, so that a flood of one hides the others.
 """
 
 from collections import OrderedDict
@@ -20,20 +19,22 @@ from podling.kube.objects import meta, names, timestamps
 from podling.kube.objects.meta import Object
 
 MAX_MESSAGE: Final = 1024
-"""Characters; longer messages are cut, as by upstream."""
+"""Most characters in a message; longer ones are truncated, as upstream does."""
 MAX_DISTINCT, WINDOW = 9, 600.0
-"""Messages of similar events that get an Event each, until there was none for WINDOW seconds."""
+"""Up to MAX_DISTINCT similar events get their own Event. The count resets after WINDOW quiet
+seconds.
+"""
 COMBINED: Final = "(combined from similar events): "
 BURST, REFILL = 25, 300.0
-"""Writes of similar events in a row, and the seconds between further ones."""
+"""Rate limit for similar events: BURST writes in a row, then one every REFILL seconds."""
 
 
 @dataclass(frozen=True, slots=True)
 class Happening:
-    """Something that people should know about an object."""
+    """One occurrence of an event about an object."""
 
     component: str
-    """Who says it, such as `kubelet`."""
+    """The reporting component, such as `kubelet`."""
     involved: tuple[tuple[str, str], ...]
     """The fields of the reference to the object (core/v1 ObjectReference)."""
     type: str
@@ -44,35 +45,37 @@ class Happening:
 
 @dataclass(slots=True)
 class Series:
-    """One Event object, as it was written to the API server or is to be written."""
+    """The state of one Event object, which counts the repeats of an occurrence."""
 
     happening: Happening
     name: str
     namespace: str
     first: float
-    """Wall clock seconds."""
+    """Wall clock time of the first occurrence, in seconds."""
     last: float
     count: int = 0
     written: int = 0
-    """The count that the API server has; 0 before it has the Event at all."""
+    """The count last written to the API server; 0 if the Event has not been created yet."""
     throttled: bool = False
-    """Its last occurrence is not to be written."""
+    """Whether the rate limit keeps the latest occurrence from being written."""
 
 
 @dataclass(slots=True)
 class _Similar:
-    """The series of similar events, and their token bucket."""
+    """A group of similar events: its series and its token bucket."""
 
     last: float
     tokens: float = BURST
     series: dict[str, Series] = field(default_factory=dict)
-    """By message, or COMBINED."""
+    """The series by message; the combined one is under COMBINED."""
 
 
 def happening(
     component: str, obj: Object, type_: str, reason: str, message: str, field_path: str
 ) -> Happening:
-    """`field_path` names a part of the object, such as `spec.containers{web}`."""
+    """Build the `Happening` for an object. `field_path` names a part, such as
+    `spec.containers{web}`.
+    """
     involved = {
         "kind": obj.get("kind", ""),
         "namespace": meta.namespace(obj),
@@ -97,7 +100,9 @@ class SeriesMemory:
         self._last_stamp = 0
 
     def count(self, happening: Happening, now: float) -> Series:
-        """The series that `happening` belongs to, with it counted. `now`: wall clock seconds."""
+        """Count an occurrence and return the series it belongs to. `now` is wall clock time in
+        seconds.
+        """
         similar, message = self._group(happening, now), happening.message
         if message not in similar.series and now - similar.last > WINDOW:
             similar.series.clear()
@@ -141,14 +146,16 @@ class SeriesMemory:
 
     @staticmethod
     def _key(happening: Happening) -> object:
-        """The object's revision is no part of it: it is the same object."""
+        """Return the key that groups similar events. It ignores the object's resourceVersion."""
         fields = (item for item in happening.involved if item[0] != "resourceVersion")
         said = (happening.component, happening.type, happening.reason)
         return (tuple(fields), *said)
 
 
 def event_object(series: Series, host: str) -> Object:
-    """The Event to create; `host`: the node of who says it, if it has one."""
+    """Return the Event object to create. `host` is the reporting component's node, if it has
+    one.
+    """
     happening = series.happening
     source = {"component": happening.component} | ({"host": host} if host else {})
     return {
@@ -169,7 +176,7 @@ def event_object(series: Series, host: str) -> Object:
 
 
 def bump_patch(series: Series) -> dict[str, Any]:
-    """The merge patch that counts an Event again."""
+    """Return the merge patch that updates an Event's count, message and last timestamp."""
     return {
         "count": series.count,
         "message": series.happening.message,

@@ -7,11 +7,11 @@
     await informers.start()
     await pods.wait_synced()
 
-One factory serves all components of a process, so that each kind is watched once. What a
-subscriber gets is a key and nothing else; it reads the newest state when it comes to it.
+One factory serves all components of a process, so that each kind is watched once. A subscriber
+receives only a key, and reads the latest state when it processes that key.
 
-An object that a subscriber cannot make sense of costs only itself: what it raises is logged with
-the object's name, and all other objects and subscribers go on.
+If a subscriber raises on an object, the exception is logged with the object's name, and all other
+objects and subscribers are unaffected.
 """
 
 import asyncio
@@ -36,11 +36,13 @@ T = TypeVar("T")
 Subscriber = Callable[[str], None]
 
 SLICE: Final = 500
-"""Keys notified, or objects encoded, before yielding to the loop."""
+"""Number of keys to notify, or objects to encode, before yielding to the event loop."""
 
 
 class Informer:
-    """The objects of one source, as the API server had them a moment ago."""
+    """A cache of the objects of one source, kept up to date from the API server with a short
+    lag.
+    """
 
     def __init__(self, source: Source) -> None:
         self._source = source
@@ -49,7 +51,7 @@ class Informer:
         self._synced = asyncio.Event()
         self._changing = False
         self._states: dict[str, list[Object]] = {}
-        """Of the change that subscribers are being notified of, once one has asked."""
+        """The cached result of `states` for the change that subscribers are being notified of."""
         #: What `read` has complained about: reader and key -> resourceVersion.
         self._unreadable: dict[tuple[object, str], str] = {}
 
@@ -63,16 +65,17 @@ class Informer:
 
     @property
     def synced(self) -> bool:
-        """Whether the objects were read once; before that the copy is empty."""
+        """Whether the initial list has completed; before that the cache is empty."""
         return self._synced.is_set()
 
     async def wait_synced(self) -> None:
         await self._synced.wait()
 
     def subscribe(self, subscriber: Subscriber, *, existing: bool = True) -> Callable[[], None]:
-        """Notify `subscriber` of every `existing` key now, and then of every key that changes.
+        """Call `subscriber` with every key that changes, and first, if `existing`, with all current
+        keys.
 
-        Returns what ends the subscription.
+        Returns a function that ends the subscription.
         """
         self._subscribers.append(subscriber)
         for key in self.keys() if existing else ():
@@ -98,29 +101,32 @@ class Informer:
         return self._cache.keys()
 
     def get(self, key: str) -> Object | None:
-        """The object, decoded afresh for each caller; None if there is none."""
+        """Return a freshly decoded copy of the object, or None if it does not exist."""
         return self._cache.get(key)
 
     def view(self, key: str) -> Object | None:
-        """As `get`, but shared and so not to be written to; it lacks `managedFields`.
+        """Like `get`, but the object is shared, must not be modified, and has no `managedFields`.
 
-        It costs a subscriber nothing for the key that it is being notified of.
+        It needs no decoding for the key that a subscriber is being notified of.
         """
         return self._cache.view(key)
 
     def views(self, keys: Iterable[str]) -> list[Object]:
-        """As `view`, of objects that exist; they are kept decoded for the next time."""
+        """Like `view`, for many existing objects. They stay decoded for the next call."""
         return self._cache.views(keys)
 
     def previous(self, key: str) -> Object | None:
-        """For a subscriber that is being notified of `key`: a view from before the change.
+        """Return a view of the object before the change that a subscriber is being notified of.
 
-        None if there was none, and while a new subscriber is notified of what exists.
+        Returns None if the object is new, and while a new subscriber is notified of existing
+        objects.
         """
         return self._cache.previous(key) if self._changing else None
 
     def states(self, key: str) -> Sequence[Object]:
-        """`previous` and `view`, as far as they exist."""
+        """Return the object's `previous` and current views, leaving out either one that does not
+        exist.
+        """
         states = self._states.get(key)
         if states is None:
             states = [obj for obj in (self.previous(key), self.view(key)) if obj is not None]
@@ -129,13 +135,13 @@ class Informer:
         return states
 
     def objects(self) -> list[Object]:
-        """All objects decoded: for small kinds, or rarely."""
+        """Return all objects, decoded. This is slow, so use it only for small kinds or rarely."""
         return self._decoded(self._cache.keys())
 
     def read(self, reader: Callable[[Object], T]) -> list[T]:
-        """What `reader` makes of each object.
+        """Return the result of `reader` for each object.
 
-        One that it fails on is left out, and logged once for each state it is in.
+        An object on which it raises is skipped, and logged once per resourceVersion.
         """
         found = []
         for key in self.keys():
@@ -156,15 +162,17 @@ class Informer:
         return self._cache.encoded(key)
 
     def labels(self, key: str) -> Mapping[str, str] | None:
-        """The labels without decoding the object; not to be written to."""
+        """Return the object's labels without decoding it. They must not be modified."""
         return self._cache.labels(key)
 
     def resource_version(self, key: str) -> str:
-        """Of the object, without decoding it; empty if there is none."""
+        """Return the object's resourceVersion without decoding it; empty if the object does not
+        exist.
+        """
         return self._cache.resource_version(key)
 
     def add_index(self, name: str, function: IndexFunction) -> None:
-        """Find objects by the values `function` gives for each; see `ObjectCache.add_index`."""
+        """Index the objects by the values that `function` returns; see `ObjectCache.add_index`."""
         self._cache.add_index(name, function)
 
     def by_index(self, name: str, value: str) -> list[Object]:
@@ -209,7 +217,7 @@ class Informer:
         self._synced.clear()
 
     def clear(self) -> None:
-        """The kind is gone: empty the cache, and end the wait for the first sync."""
+        """Empty the cache and mark it as synced, because the kind is no longer served."""
         self._synced.set()
         for key in self._cache.replace({}):
             self._notify_all(key)
@@ -232,10 +240,12 @@ class Informer:
 
 
 class InformerFactory:
-    """One informer per source; a component of the process that starts and stops them together."""
+    """The component that creates one shared informer per source, and starts and stops them
+    together.
+    """
 
     def __init__(self, client: Client, rng: Random, *, on_death: OnDeath | None = None) -> None:
-        """`on_death` is called if a reflector ends by a defect of our own."""
+        """`on_death` is called if a reflector crashes because of a bug."""
         self._client = client
         self._rng = rng
         self._informers: dict[Source, Informer] = {}
@@ -255,7 +265,7 @@ class InformerFactory:
         label_selector: str = "",
         field_selector: str = "",
     ) -> Informer:
-        """The informer of these objects; callers with the same arguments share one."""
+        """Return the informer for these objects. Callers with the same arguments share one."""
         source = Source(kind, namespace, label_selector, field_selector)
         informer = self._informers.get(source)
         if informer is None:
@@ -265,7 +275,9 @@ class InformerFactory:
         return informer
 
     def forget(self, kind: Kind) -> None:
-        """The kind is served no more: its informers end, and show that all objects are gone."""
+        """Stop the informers of a kind that is no longer served, and report all its objects as
+        deleted.
+        """
         for source in [each for each in self._informers if each.kind == kind]:
             informer = self._informers.pop(source)
             if source in self._following:
@@ -273,20 +285,22 @@ class InformerFactory:
             informer.clear()
 
     async def start(self) -> None:
-        """Begin to follow; does not wait, as the API server may be started after this."""
+        """Start the reflectors without waiting for them, because the API server may start later."""
         self._started = True
         for informer in self._informers.values():
             self._follow(informer)
 
     def relist(self) -> None:
-        """Read everything again: once an informer is `synced`, it has every write before now."""
+        """List everything again, so that once an informer is `synced`, it has every write made so
+        far.
+        """
         for source, task in tuple(self._following.items()):
             task.cancel()
             self._informers[source].mark_stale()
             self._follow(self._informers[source])
 
     async def wait_synced(self) -> None:
-        """Until every informer of a built-in kind is synced.
+        """Wait until every informer of a built-in kind is synced.
 
         A custom kind cannot be listed while its conversion webhook is down, and that webhook's pod
         may need the caller.

@@ -1,17 +1,17 @@
-"""One of several equal processes does the work, and another takes over when it is gone.
+"""Leader election: one of several equivalent processes works, and another takes over if it dies.
 
-The record is a `coordination.k8s.io/v1` Lease. Every `retry_period` a candidate tries to take it
-and the leader renews it. A leader whose renewal does not succeed within `renew_deadline` stops
-leading, before the others may take over after `lease_duration` without a renewal:
+The lock is a `coordination.k8s.io/v1` Lease. Every `retry_period`, candidates try to acquire it and
+the leader renews it. A leader that cannot renew within `renew_deadline` stops leading, before the
+others may take over after `lease_duration` without a renewal:
 
     retry_period < renew_deadline < lease_duration
 
-The deadline counts from the first attempt at a renewal, not from the last success, as in client-go:
-a leader that got no processor time for a while may still try before it gives up.
+As in client-go, the deadline counts from the first attempt at a renewal, not from the last success,
+so a leader that got no CPU time for a while may still try before it gives up.
 
-A restarted holder is known by its identity and reacquires its lease immediately. One that stops in
-good order releases the lease, so that another one need not wait. Nor need it where it can be known
-that the holder's process has ended.
+A restarted holder is recognized by its identity and reacquires its lease immediately. A leader that
+stops gracefully releases the lease, so that its successor need not wait. A candidate also does not
+wait if the holder's process is known to have ended.
 """
 
 import asyncio
@@ -34,32 +34,35 @@ from podling.kube.objects.meta import Object
 log = logging.getLogger(__name__)
 
 FIRST_RETRY: Final = 0.05
-"""Seconds before the first retry if it could not even be found out who leads; then doubled. A
-cluster that is being started should not wait a whole period for its first leader."""
+"""Seconds before the first retry if the Lease could not be read; doubles on each retry. A cluster
+that is starting should not wait a whole period for its first leader.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class LeaderElectionConfig:
-    """All times in seconds."""
+    """The Lease, identity and timing of a leader election. Times are in seconds."""
 
     lease_name: str
     namespace: str
     identity: str
-    """Different for each candidate, the same for one that is started again."""
+    """The candidate's name: unique among candidates, and unchanged across restarts."""
     lease_duration: float = 15.0
     renew_deadline: float = 10.0
     retry_period: float = 2.0
 
     @property
     def request_timeout(self) -> float:
-        """Of one attempt, as with client-go: an answer that is lost leaves time for another."""
+        """Timeout of one attempt. As in client-go, a lost response leaves time for a second
+        attempt.
+        """
         return self.renew_deadline / 2
 
     def __post_init__(self) -> None:
         if not 0 < self.retry_period < self.renew_deadline < self.lease_duration:
             raise ValueError(
-                f"leader election of {self.lease_name}: times must rise from retry period "
-                f"({self.retry_period:g} s) over renew deadline ({self.renew_deadline:g} s) "
+                f"leader election of {self.lease_name}: times must increase from retry period "
+                f"({self.retry_period:g} s) to renew deadline ({self.renew_deadline:g} s) "
                 f"to lease duration ({self.lease_duration:g} s)"
             )
         if not self.identity:
@@ -69,8 +72,8 @@ class LeaderElectionConfig:
 class LeaderElector:
     """A component that runs `lead()` while this process is the leader.
 
-    `lead` is cancelled when leadership is lost or the elector stops, and should then give back
-    quickly what it has. If it ends by itself, or fails, leadership is given up and tried for again
+    `lead` is cancelled when leadership is lost or the elector stops, and should then release its
+    resources quickly. If it returns or fails, the elector gives up leadership and competes again
     after a `retry_period`.
     """
 
@@ -84,9 +87,10 @@ class LeaderElector:
         leases: Informer | None = None,
         has_ended: Callable[[str], bool] = lambda identity: False,
     ) -> None:
-        """`leases` caches those of the namespace, so that candidates need no reads.
+        """`leases` is an informer of the namespace's Leases, which saves candidates from reading
+        them.
 
-        `has_ended` says whether the process with an identity is known to have ended.
+        `has_ended` says whether the process with a given identity is known to have ended.
         """
         self._has_ended = has_ended
         self._client = client
@@ -115,11 +119,11 @@ class LeaderElector:
         return self._observed.holder
 
     async def wait_leader(self) -> None:
-        """Until this process leads."""
+        """Wait until this process is the leader."""
         await self._leading.wait()
 
     async def start(self) -> None:
-        """Begin to compete; does not wait for a leader."""
+        """Start competing for the lease, without waiting for the outcome."""
         self._tasks.spawn(self._compete(), name="compete")
 
     async def stop(self) -> None:
@@ -136,12 +140,14 @@ class LeaderElector:
             await asyncio.sleep(pause if self._unknown else self._until_next_look())
 
     def _until_next_look(self) -> float:
-        """A `retry_period`, or less if the lease expires before."""
+        """Return the seconds until the next attempt: `retry_period`, or less if the lease expires
+        sooner.
+        """
         left = self._observed.expires - asyncio.get_running_loop().time()
         return min(self._config.retry_period, max(left, FIRST_RETRY))
 
     async def _be_leader(self) -> None:
-        log.info("%s: %s leads", self.name, self._config.identity)
+        log.info("%s: %s is now the leader", self.name, self._config.identity)
         self._leading.set()
         async with TaskSet(self.name) as tasks:
             leading = tasks.spawn(self._run_lead(), name="lead")
@@ -151,19 +157,19 @@ class LeaderElector:
             finally:
                 self._leading.clear()
                 ended_itself = leading.done()
-        log.info("%s: %s leads no longer", self.name, self._config.identity)
+        log.info("%s: %s is no longer the leader", self.name, self._config.identity)
         if ended_itself:
             await self._release()
 
     async def _run_lead(self) -> None:
         try:
             await self._lead()
-            log.warning("%s: the leader's work ended by itself", self.name)
+            log.warning("%s: the leader's work returned unexpectedly", self.name)
         except Exception:
-            log.exception("%s: the leader's work failed; giving leadership up", self.name)
+            log.exception("%s: the leader's work failed; giving up leadership", self.name)
 
     async def _renew(self) -> None:
-        """Returns when leadership is lost."""
+        """Keep renewing the lease, and return when leadership is lost."""
         loop = asyncio.get_running_loop()
         while True:
             await asyncio.sleep(next_beat(loop.time(), self._config.retry_period) - loop.time())
@@ -171,7 +177,9 @@ class LeaderElector:
                 return
 
     async def _renew_once(self) -> bool:
-        """Try until the lease is renewed; whether it was in time."""
+        """Retry until the lease is renewed, and return whether that happened before the
+        deadline.
+        """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._config.renew_deadline
         while (left := deadline - loop.time()) > 0:
@@ -185,7 +193,7 @@ class LeaderElector:
         return False
 
     async def _try(self, seconds: float) -> bool:
-        """Take or renew the lease; whether it is ours now, as far as is known in `seconds`."""
+        """Acquire or renew the lease, and return whether that succeeded within `seconds`."""
         try:
             async with asyncio.timeout(seconds):
                 won = await self._take_or_renew()
@@ -204,7 +212,9 @@ class LeaderElector:
         return False
 
     def _complain(self, text: str) -> None:
-        """Once per outage."""
+        """Log a failure: as a warning the first time in an outage, and at debug level after
+        that.
+        """
         log.log(logging.DEBUG if self._silent else logging.WARNING, "%s: %s", self.name, text)
         self._silent = True
 
@@ -223,7 +233,7 @@ class LeaderElector:
         return await self._claim()
 
     async def _claim(self) -> bool:
-        """Write this candidate into the lease as it was last seen, if it may."""
+        """Write this candidate into the last observed Lease, if it is allowed to take it."""
         config = self._config
         loop = asyncio.get_running_loop()
         holder = self._observed.holder
@@ -239,7 +249,7 @@ class LeaderElector:
         return True
 
     async def _look(self) -> Object | None:
-        """The lease as it was a moment ago."""
+        """Return a recent, possibly cached, copy of the Lease."""
         if self._leases is not None and self._leases.synced:
             return self._leases.get(f"{self._config.namespace}/{self._config.lease_name}")
         return await self._read(ANY_VERSION)
@@ -269,6 +279,6 @@ class LeaderElector:
                 written = await self._write(lease_record.released(lease, self._wall_clock()))
         except (ApiError, TransportError, TimeoutError) as error:
             why = str(error) or type(error).__name__
-            log.info("%s: could not give the lease up, it will expire: %s", self.name, why)
+            log.info("%s: could not release the lease, it will expire: %s", self.name, why)
         else:
             self._observed.see(written, asyncio.get_running_loop().time())

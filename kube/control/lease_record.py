@@ -1,8 +1,8 @@
-"""Who may lead, decided from one reading of a Lease; pure.
+"""Decides from an observed Lease whether a candidate may take it. Pure.
 
-Clocks of different machines are never compared. A candidate notes, on a clock of its own, when it
-last saw the record change; only if it has not changed for the whole duration named in it, the
-holder is taken for dead (the rule of client-go's leaderelection).
+Clocks of different machines are never compared. A candidate notes, on its own clock, when it last
+saw the record change. The holder counts as dead only if the record has not changed for the whole
+lease duration (the rule of client-go's leaderelection).
 
     candidate b reads: holder a, renewed 10:00:00, duration 3 s     seen at  7.0   wait
                        the same                                     seen at  9.5   wait (2.5 < 3)
@@ -17,17 +17,19 @@ from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 
 RELEASED_DURATION: Final = 1
-"""Seconds in the record of a holder that gave it up: the shortest that can be written."""
+"""The duration, in seconds, written into a released Lease; the shortest that is valid."""
 
 
 @dataclass(slots=True)
 class Observed:
-    """What one candidate knows of a Lease."""
+    """A Lease as one candidate last saw it, and when it last changed."""
 
     lease: Object | None = None
-    """None: never seen, or there is none."""
+    """The Lease, or None if it has not been read yet or does not exist."""
     changed: float = field(default=0.0)
-    """When the record was first seen as it is now, in seconds of the candidate's steady clock."""
+    """Time at which the current record was first seen, in seconds on the candidate's monotonic
+    clock.
+    """
 
     def see(self, lease: Object | None, now: float) -> None:
         if _record(lease) != _record(self.lease):
@@ -46,13 +48,15 @@ class Observed:
 
     @property
     def expires(self) -> float:
-        """When the holder counts as dead if the record does not change until then."""
+        """The time at which the holder counts as dead unless the record changes first."""
         duration: float = _record(self.lease).get("leaseDurationSeconds") or 0
         return self.changed + duration
 
 
 def claimed(lease: Object, identity: str, duration: float, wall_now: float) -> Object:
-    """`lease` taken or renewed by `identity`; a Lease without spec counts as free."""
+    """Return `lease` as acquired or renewed by `identity`. A Lease without a spec counts as
+    free.
+    """
     old = _record(lease)
     now = timestamps.format_micro_time(wall_now)
     mine = old.get("holderIdentity") == identity
@@ -70,7 +74,9 @@ def claimed(lease: Object, identity: str, duration: float, wall_now: float) -> O
 
 
 def released(lease: Object, wall_now: float) -> Object:
-    """`lease` released by its holder, available immediately."""
+    """Return `lease` as released by its holder, so that another candidate can take it
+    immediately.
+    """
     now = timestamps.format_micro_time(wall_now)
     spec = {
         **_record(lease),
@@ -100,5 +106,5 @@ def _holder(lease: Object | None) -> str:
 
 
 def is_stored(lease: Object | None) -> bool:
-    """Whether the API server has it."""
+    """Whether the Lease exists on the API server."""
     return lease is not None and bool(meta.resource_version(lease))

@@ -1,11 +1,11 @@
-"""The objects of one kind as bytes, with what is read often beside them; pure.
+"""Stores the objects of one kind as JSON bytes, along with their labels and index values. Pure.
 
-A decoded object costs ten times its JSON, so only the JSON is kept, and the labels and indexed
-values beside it. Objects are decoded when read, so callers may change them.
+A decoded object takes ten times the memory of its JSON, so objects are decoded when read, and
+callers may modify them.
 
-A *view* is for those that only read, and often: it is decoded once and shared. The object that
-changed last has one, for all subscribers; and a bounded number of those that are read in bulk, as
-the pods of a ReplicaSet are whenever one of them changes.
+A *view* is for frequent read-only access: it is decoded once and shared. A view is kept of the
+object that changed last, for all subscribers, and of a limited number of objects that are read in
+bulk, as the pods of a ReplicaSet are whenever one of them changes.
 """
 
 import logging
@@ -26,21 +26,21 @@ log = logging.getLogger(__name__)
 IndexFunction = Callable[[Object], Iterable[str]]
 
 MAX_VIEWS: Final = 8192
-"""Of one kind; as many pods take about 130 MB."""
+"""Most views kept per kind. This many pods take about 130 MB."""
 
 
 class Entry(Struct, frozen=True):
-    """One object."""
+    """One cached object: its JSON, and the fields that are read without decoding it."""
 
     encoded: bytes
     resource_version: str
     labels: Mapping[str, str]
     indexed: Mapping[str, tuple[str, ...]]
-    """Index name -> values, for every index."""
+    """The object's values in every index, by index name."""
 
 
 class ObjectCache:
-    """Keys (`namespace/name`, or `name`) to entries, and indexes from values to keys."""
+    """Maps keys (`namespace/name`, or `name`) to cached objects, and index values to keys."""
 
     def __init__(self) -> None:
         self._entries: dict[str, Entry] = {}
@@ -63,11 +63,11 @@ class ObjectCache:
         return None if entry is None else _decode(entry.encoded)
 
     def view(self, key: str) -> Object | None:
-        """The object without `managedFields`; not to be written to."""
+        """Return the shared, decoded object without `managedFields`. It must not be modified."""
         return self._views.get(key) or self._view_of(self._entries.get(key))
 
     def views(self, keys: Iterable[str]) -> list[Object]:
-        """As `view`, of objects that exist and are likely to be read again."""
+        """Like `view`, for existing objects that are likely to be read again."""
         return [self._views.get(key) or self._keep_view(key) for key in keys]
 
     def previous(self, key: str) -> Object | None:
@@ -95,17 +95,18 @@ class ObjectCache:
         return None if entry is None else entry.encoded
 
     def labels(self, key: str) -> Mapping[str, str] | None:
-        """Not to be written to."""
+        """Return the object's labels, which must not be modified."""
         entry = self._entries.get(key)
         return None if entry is None else entry.labels
 
     def resource_version(self, key: str) -> str:
-        """Empty if there is no such object."""
+        """Return the object's resourceVersion; empty if there is no such object."""
         entry = self._entries.get(key)
         return "" if entry is None else entry.resource_version
 
     def add_index(self, name: str, function: IndexFunction) -> None:
-        """Find objects by the values `function` gives. Adding the same index again is free.
+        """Index the objects by the values that `function` returns. Adding an index twice is
+        harmless.
 
         Raises ValueError if another function has the name.
         """
@@ -118,20 +119,22 @@ class ObjectCache:
             self._set(key, entry)
 
     def by_index(self, name: str, value: str) -> list[str]:
-        """The keys of the objects that have `value`, in order. Raises KeyError: no such index."""
+        """Return the sorted keys of the objects that have `value`. Raises KeyError for an unknown
+        index.
+        """
         return sorted(self._indexes[name].get(value, ()))
 
     def by_any(self, name: str, values: Iterable[str]) -> Iterable[str]:
-        """As `by_index` for one value after the other, without repeating a key."""
+        """Like `by_index` for each of `values` in turn, without repeating a key."""
         index = self._indexes[name]
         return {key: None for value in values if value in index for key in sorted(index[value])}
 
     def count(self, name: str, value: str) -> int:
-        """As `len(by_index(name, value))`."""
+        """Return `len(by_index(name, value))` without building the list."""
         return len(self._indexes[name].get(value, ()))
 
     def entry(self, obj: Object, encoded: bytes | None = None) -> Entry:
-        """What is kept of `obj`; nothing changes yet."""
+        """Build the cache entry for `obj`, without storing it."""
         kept = self._entries.get(meta.key(obj))
         revision = meta.resource_version(obj)
         if kept is not None and revision and kept.resource_version == revision:
@@ -144,7 +147,7 @@ class ObjectCache:
         )
 
     def put(self, obj: Object, encoded: bytes) -> str:
-        """Keep this state, which is not to be written to afterwards; returns the key."""
+        """Store an object and return its key. The object must not be modified afterward."""
         key = meta.key(obj)
         entry = self.entry(obj, encoded)
         view, kept = _as_view(obj), self._views.get(key)
@@ -164,7 +167,9 @@ class ObjectCache:
         return key
 
     def replace(self, entries: Mapping[str, Entry]) -> list[str]:
-        """Keep exactly `entries`; returns the keys that came, went or changed, in order."""
+        """Replace the cache's contents with `entries`; return the added, removed and changed keys
+        in order.
+        """
         gone = [key for key in self._entries if key not in entries]
         changed = [
             key
@@ -216,7 +221,9 @@ class ObjectCache:
 
 
 def _as_view(obj: Object) -> Object:
-    """`managedFields` are half of an object, and an update without them leaves them as they are."""
+    """Drop `managedFields`: they are half of an object, and an update that omits them keeps
+    them.
+    """
     metadata = dict(meta.metadata(obj))
     return {**obj, "metadata": metadata} if metadata.pop("managedFields", None) else obj
 

@@ -1,4 +1,4 @@
-"""Many informers that differ in the value of one field, fed by a single watch.
+"""Feeds many informers, which differ in the value of one field, from a single watch.
 
 A kubelet follows the pods with `spec.nodeName=NAME`. Thousands of kubelets in one process would
 need a connection each; here one reflector follows all pods and hands each to its node's informer.
@@ -27,7 +27,9 @@ class PartitionedInformers(InformerFactory):
         *,
         on_death: OnDeath | None = None,
     ) -> None:
-        """`fields`: for each kind the path of a selectable field that never changes once set."""
+        """`fields` gives, for each kind, the path of a selectable field that never changes once
+        set.
+        """
         super().__init__(client, rng, on_death=on_death)
         self._partitions = {kind: _Partitions(kind, field) for kind, field in fields.items()}
 

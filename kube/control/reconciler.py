@@ -1,7 +1,7 @@
-"""The worker loop that every controller shares: a key in, an outcome out.
+"""The worker loop that every controller shares: it calls `reconcile` for queued keys.
 
-Only keys travel. A change enqueues the key; `reconcile` reads the newest state,
-compares, acts, and is called again when that is due, never for one key twice at a time.
+Only keys are queued. A change enqueues the key, and `reconcile` reads the latest state, compares it
+with the desired one, and acts. It is called again when needed, but never concurrently for one key.
 """
 
 import asyncio
@@ -21,12 +21,14 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """The world is as it should be, or a watched change will say when it is not."""
+    """The result of a reconcile that needs no retry, because a watch will report the next
+    change.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class RequeueAfter:
-    """All is well so far; look again after `seconds`."""
+    """The result of a successful reconcile that should run again after `seconds`."""
 
     seconds: float
 
@@ -36,17 +38,16 @@ Result = Done | RequeueAfter
 DONE: Final = Done()
 
 PACE: Final = 0.0005
-"""Seconds of rest for each object that a key has: 30 times what it takes to look at one."""
+"""Seconds that a key rests per object it owns, which is 30 times the cost of examining one."""
 MIN_REST, MAX_REST = 0.025, 5.0
-"""Seconds; a shorter rest is not taken."""
+"""Limits on a key's rest, in seconds. A rest shorter than the minimum is skipped."""
 
 
 class Reconciler:
-    """Calls `reconcile(key)` for every key that was enqueued, with `workers` at a time.
+    """Calls `reconcile(key)` for every enqueued key, with up to `workers` calls at a time.
 
-    An exception is logged with the key and the key tried again after its own growing delay:
-    `backoff` is the pattern of which every failing key gets a copy. Keys may be enqueued before
-    `start`.
+    An exception is logged with the key, and the key is retried after a growing delay: every failing
+    key gets its own copy of `backoff`. Keys may be enqueued before `start`.
     """
 
     def __init__(
@@ -69,25 +70,26 @@ class Reconciler:
 
     @property
     def idle(self) -> bool:
-        """No key is waiting, delayed or being worked on."""
+        """Whether no key is waiting, delayed or being processed."""
         return self._queue.idle
 
     def enqueue(self, key: str) -> None:
-        """`key` may have changed."""
+        """Reconcile `key` as soon as possible."""
         self._queue.add(key)
 
     def enqueue_after(self, key: str, seconds: float) -> None:
-        """Look at `key` in `seconds`, or earlier if that was agreed already."""
+        """Reconcile `key` in `seconds`, unless it is already scheduled earlier."""
         self._queue.add_after(key, seconds)
 
     def expedite(self) -> None:
-        """Look at all delayed keys now, because their delays may be wrong after a clock jump."""
+        """Reconcile all delayed keys now, because their delays may be wrong after a clock jump."""
         self._queue.expedite()
 
     def pace(self, key: str, objects: int) -> None:
-        """From `reconcile`: `key` has this many objects, and so rests before it is taken again.
+        """Delay the next reconcile of `key` in proportion to its number of objects. Call from
+        `reconcile`.
 
-        Without it, a change of each of a thousand pods means a million pods to look at.
+        Without this, one change to each of a thousand pods would mean examining a million pods.
         """
         if objects * PACE >= MIN_REST:
             self._rests[key] = min(objects * PACE, MAX_REST)
@@ -129,4 +131,4 @@ class Reconciler:
 
     def _retry(self, key: str, level: int, error: Exception) -> None:
         seconds = self._queue.retry(key)
-        log.log(level, "%s: %s: %s; again in %.2f s", self._name, key, error, seconds)
+        log.log(level, "%s: %s: %s; retrying in %.2f s", self._name, key, error, seconds)

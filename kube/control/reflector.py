@@ -1,13 +1,13 @@
-"""Keeps a sink equal to what an API server has: list once, then watch, for as long as it runs.
+"""Keeps a sink in sync with the API server by listing once and then watching.
 
     list at revision R -> watch after R -> connection breaks -> watch after the last event seen
-                              ^                                            |
-                              +--- list again: history is gone (410) <-----+
+         ^                                            |
+         +--- list again: history is gone (410) <-----+
 
-A watch is resumed from the last event or bookmark, so nothing is missed and nothing repeated,
-whichever server answers next. Only if the server no longer has that history (Expired), or does not
-know that revision at all, everything is listed again, and the sink works out what changed. A watch
-that ends in good order is resumed immediately; anything else waits for a growing, jittered delay.
+A watch resumes from the last event or bookmark, so nothing is missed or repeated, whichever server
+responds next. Everything is listed again only if the server no longer has that history (Expired) or
+does not know that revision; the sink then works out what changed. A watch that ends cleanly is
+resumed immediately. Any other failure is retried with jittered backoff.
 """
 
 import asyncio
@@ -34,16 +34,16 @@ log = logging.getLogger(__name__)
 FIRST_DELAY: Final = 0.05
 DELAY_CAP: Final = 2.0
 WORRYING_FAILURES: Final = 3
-"""Failures in a row after which one is logged, once."""
+"""Number of consecutive failures after which a single message is logged."""
 SHORT_WATCH: Final = 1.0
-"""Seconds: a watch that ends sooner and without an event did not work."""
+"""A watch that ends without an event in fewer seconds than this counts as failed."""
 YIELD_EVERY: Final = 256
-"""Events after which it yields to the loop, however many are waiting."""
+"""Number of events after which the reflector yields to the event loop, even if more are waiting."""
 
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """Which objects to follow."""
+    """The kind, namespace and selectors of the objects to list and watch."""
 
     kind: Kind
     namespace: str = ""
@@ -57,23 +57,25 @@ class Source:
 
 
 class Sink(Protocol):
-    """The store of the objects."""
+    """The store that a reflector writes objects to."""
 
     async def replace(self, pages: AsyncGenerator[ObjectList, None]) -> str:
-        """Become exactly what `pages` have, once all have come; returns their revision.
+        """Replace all contents with `pages`, once they have all arrived, and return their revision.
 
-        Exceptions of `pages` propagate, with nothing changed.
+        An exception from `pages` propagates and leaves the store unchanged.
         """
 
     def put(self, obj: Object, encoded: bytes) -> None:
-        """The object is new, or has changed."""
+        """Add or update an object."""
 
     def remove(self, obj: Object) -> None:
-        """The object is gone."""
+        """Remove a deleted object."""
 
 
 class Reflector:
-    """`run()` it as a task; it ends only by cancellation."""
+    """Lists and watches one source into a sink. Run `run()` as a task; it ends only when
+    cancelled.
+    """
 
     def __init__(
         self,
@@ -83,16 +85,18 @@ class Reflector:
         rng: Random,
         turns: WatchTurns | None = None,
     ) -> None:
-        """`turns`: shared with others where connections are few; None: one of its own."""
+        """`turns` shares scarce connections with other reflectors (default: a connection of its
+        own).
+        """
         self._client = client
         self._source = source
         self._sink = sink
         self._turns = turns or OwnConnections(rng)
         self._backoff = Backoff(FIRST_DELAY, DELAY_CAP, rng)
         self._failures = 0
-        """In a row."""
+        """Number of consecutive failures."""
         self.resource_version = ""
-        """Everything up to here has been given to the sink."""
+        """The revision up to which all changes have been given to the sink."""
 
     async def run(self) -> NoReturn:
         while True:
@@ -174,7 +178,7 @@ class Reflector:
     def _recovered(self) -> None:
         self._backoff.reset()
         if self._failures >= WORRYING_FAILURES:
-            log.info("following %s again", self._source)
+            log.info("resumed watching %s", self._source)
         self._failures = 0
 
     async def _pause(self, verb: str, error: Exception) -> None:
@@ -182,12 +186,12 @@ class Reflector:
         self._failures += 1
         # Once is what happens whenever a server goes: the next one is tried immediately.
         level = logging.WARNING if self._failures == WORRYING_FAILURES else logging.DEBUG
-        log.log(level, "cannot %s %s: %s; again in %.2f s", verb, self._source, error, seconds)
+        log.log(level, "cannot %s %s: %s; retrying in %.2f s", verb, self._source, error, seconds)
         await asyncio.sleep(seconds)
 
 
 def _history_is_gone(error: ApiError) -> bool:
-    """Too old for the server, or newer than it ever was (it was restored, say)."""
+    """Whether the revision is too old for the server, or too new, as after a restore."""
     return error.code == 410 or any(
         cause.get("reason") == "ResourceVersionTooLarge" for cause in error.causes
     )

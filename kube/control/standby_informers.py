@@ -1,4 +1,4 @@
-"""The informers of a candidate that need not lead soon."""
+"""Delays starting the informers of a process that is not the leader."""
 
 import asyncio
 
@@ -7,10 +7,11 @@ from podling.kube.control.informer import InformerFactory
 
 
 class StandbyInformers:
-    """A component: starts `informers` when this process leads, and otherwise after `delay` seconds.
+    """The component that starts `informers` when this process leads, or after `delay` seconds.
 
-    A standby with warm caches takes over at once. But while a cluster starts, all its processes
-    want the processor, and who does not lead can do without the objects for a moment.
+    A standby with warm caches can take over immediately. But while a cluster starts, all its
+    processes compete for the CPU, and one that does not lead can do without the objects for a
+    moment.
     """
 
     name = "informers"
@@ -24,7 +25,7 @@ class StandbyInformers:
         self._started = False
 
     async def start(self) -> None:
-        """Returns at once."""
+        """Schedule the delayed start and return immediately."""
         self._tasks.spawn(self._start_later(), name="start")
 
     async def stop(self) -> None:
@@ -32,9 +33,10 @@ class StandbyInformers:
         await self._informers.stop()
 
     async def lead(self) -> None:
-        """This process leads: when the informers are synced, they show all of the last term.
+        """Relist on becoming leader, so that synced informers show all of the previous leader's
+        writes.
 
-        A warm cache may lag, and a leader that trusted it would do its predecessor's work again.
+        A warm cache may lag, and a leader that trusted it would repeat its predecessor's work.
         """
         self._informers.relist()
         await self._start_once()

@@ -1,11 +1,11 @@
-"""The queue of keys that wait to be reconciled (client-go, util/workqueue), as a pure machine.
+"""The queue of keys waiting to be reconciled (client-go's util/workqueue), as a pure state machine.
 
-Its promises: a key is handed to one worker at a time; however often it is added while it waits, it
-is handed out once; added while it is being worked on, it is handed out again afterwards. Time is
-handed in, in seconds of any steady clock.
+A key is handed to only one worker at a time. A key that is added many times while it waits is
+handed out once. A key that is added while it is being processed is handed out again afterward.
+Callers pass in the time, in seconds on any monotonic clock.
 
-Worked example. `dirty` are the keys that need work, `processing` those being worked on, `ready` the
-order of handing out:
+In this example, `dirty` holds the keys that need work, `processing` those being worked on, and
+`ready` the order in which they are handed out:
 
     add a, add b, add a    ready [a b]  dirty {a b}  processing {}
     pop -> a               ready [b]    dirty {b}    processing {a}
@@ -21,10 +21,10 @@ from podling.aiokit.backoff import Backoff
 
 
 class WorkQueue:
-    """Keys in the order of their first addition, with delays and a back-off per key."""
+    """A deduplicating FIFO queue of keys, with delays and per-key backoff."""
 
     def __init__(self, backoff: Backoff) -> None:
-        """`backoff` is the pattern from which every failing key gets a back-off of its own."""
+        """Every failing key gets its own copy of `backoff`."""
         self._pattern = backoff
         self._ready: deque[str] = deque()
         self._dirty: set[str] = set()
@@ -35,16 +35,16 @@ class WorkQueue:
         self._backoffs: dict[str, Backoff] = {}
 
     def __len__(self) -> int:
-        """Keys that are ready to be handed out."""
+        """Return the number of keys that are ready to be handed out."""
         return len(self._ready)
 
     @property
     def idle(self) -> bool:
-        """Nothing is ready, delayed or being worked on."""
+        """Whether no key is ready, delayed or being processed."""
         return not (self._dirty or self._processing or self._due)
 
     def add(self, key: str) -> None:
-        """`key` needs work now."""
+        """Queue `key` for processing now."""
         if key in self._dirty:
             return
         self._dirty.add(key)
@@ -52,7 +52,7 @@ class WorkQueue:
             self._ready.append(key)
 
     def add_after(self, key: str, seconds: float, now: float) -> None:
-        """`key` needs work in `seconds`, or earlier if it was to be earlier already."""
+        """Queue `key` in `seconds`, unless it is already scheduled earlier."""
         due = now + seconds
         if due >= self._due.get(key, float("inf")):
             return
@@ -60,18 +60,18 @@ class WorkQueue:
         heapq.heappush(self._delayed, (due, key))
 
     def retry(self, key: str, now: float) -> float:
-        """`key` failed: add it again after its next delay, which is returned, in seconds."""
+        """Requeue a failed key after its next backoff delay, and return that delay in seconds."""
         backoff = self._backoffs.setdefault(key, replace(self._pattern))
         seconds = backoff.next()
         self.add_after(key, seconds, now)
         return seconds
 
     def forget(self, key: str) -> None:
-        """`key` succeeded: its next failure starts from the first delay."""
+        """Reset the backoff of a key that succeeded."""
         self._backoffs.pop(key, None)
 
     def advance(self, now: float) -> None:
-        """Make the delayed keys ready whose time has come."""
+        """Move the delayed keys that are due to the ready queue."""
         while self._delayed and self._delayed[0][0] <= now:
             due, key = heapq.heappop(self._delayed)
             if self._due.get(key) == due:
@@ -79,7 +79,7 @@ class WorkQueue:
                 self.add(key)
 
     def expedite(self) -> None:
-        """Make all delayed keys ready now, and repeat the work that is under way."""
+        """Make all delayed keys ready now, and requeue the keys that are being processed."""
         self.advance(float("inf"))
         for key in sorted(self._processing):
             self.add(key)
@@ -94,13 +94,13 @@ class WorkQueue:
         return key
 
     def done(self, key: str) -> None:
-        """Work on `key` has ended, well or badly."""
+        """Mark the processing of `key` as finished, whether or not it succeeded."""
         self._processing.discard(key)
         if key in self._dirty:
             self._ready.append(key)
 
     def next_due(self) -> float | None:
-        """When the first delayed key becomes ready, or None."""
+        """Return the time at which the first delayed key becomes ready, or None."""
         while self._delayed:
             due, key = self._delayed[0]
             if self._due.get(key) == due:

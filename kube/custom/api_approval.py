@@ -1,4 +1,4 @@
-"""Groups below `k8s.io` and `kubernetes.io` belong to the community: who adds a kind says why.
+"""Checks the approval annotation that CRDs in `k8s.io` and `kubernetes.io` groups must have.
 
 Source: KEP 1111, and the annotation `api-approved.kubernetes.io`.
 """
@@ -28,7 +28,7 @@ def is_protected(group: str) -> bool:
 
 
 def approval(definition: Mapping[str, Any]) -> Approval:
-    """Of a definition in a protected group."""
+    """Return the approval state of a CRD in a protected group."""
     text = meta.annotations(definition).get(ANNOTATION) or ""
     wanted = f'protected groups must have approval annotation "{ANNOTATION}"'
     if not text:
@@ -43,7 +43,9 @@ def approval(definition: Mapping[str, Any]) -> Approval:
 
 
 def violations(definition: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[FieldError]:
-    """An update that leaves the kind of approval as it was is never refused for it."""
+    """Return the errors in a CRD's approval annotation. An update that keeps its state is
+    accepted.
+    """
     if not is_protected(definition["spec"].get("group") or ""):
         return []
     now = approval(definition)

@@ -1,4 +1,4 @@
-"""What `kubectl get` shows of custom resources: `additionalPrinterColumns`."""
+"""Computes the `additionalPrinterColumns` that `kubectl get` shows for custom resources."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -8,11 +8,13 @@ from podling.kube.custom.json_path import JsonPath, JsonPathError
 from podling.kube.objects.meta import Object
 
 Age = Callable[[str], str]
-"""The time since a timestamp, as `kubectl get` prints ages. Raises ValueError if it is none."""
+"""Formats the time since a timestamp as `kubectl get` does. Raises ValueError for a bad
+timestamp.
+"""
 
 
 class Column:
-    """A column after the name."""
+    """One printer column of a custom resource, shown after the name column."""
 
     def __init__(self, column: Mapping[str, Any]) -> None:
         self._type: str = column.get("type", "string")
@@ -32,7 +34,7 @@ class Column:
         """The entry of a Table's `columnDefinitions`."""
 
     def cell(self, obj: Object, age: Age) -> Any:
-        """What the column shows of an object; None if there is nothing."""
+        """Return this column's value for an object, or None if it has none."""
         if self._path is None:
             return None
         try:
@@ -43,7 +45,7 @@ class Column:
 
 
 def columns_of(version: Mapping[str, Any]) -> list[Column]:
-    """The columns of a definition's version: its own, or else the age."""
+    """Return the printer columns of a CRD version; the default is a single Age column."""
     age = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}
     return [Column(one) for one in version.get("additionalPrinterColumns") or [age]]
 
@@ -67,7 +69,7 @@ def _cell(kind: str, value: Any, age: Age) -> Any:
 
 
 def text_of(value: Any) -> str:
-    """As kubectl's JSONPath prints it: texts bare, lists and objects as JSON."""
+    """Format a value as kubectl's JSONPath does: strings unquoted, lists and objects as JSON."""
     if isinstance(value, str):
         return value
     if isinstance(value, bool):

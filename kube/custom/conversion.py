@@ -1,7 +1,7 @@
-"""Custom resources from one version to another: by name only, or by the author's webhook.
+"""Converts custom resources between versions, by changing `apiVersion` or through a webhook.
 
-The webhook is called elsewhere: `review_request` says what to send it, `converted` what to make of
-its answer. Source: the Kubernetes page "Versions in CustomResourceDefinitions".
+The webhook is called elsewhere: `review_request` builds its request, and `converted` checks its
+response. Source: the Kubernetes page "Versions in CustomResourceDefinitions".
 """
 
 import copy
@@ -18,18 +18,20 @@ _FREE_METADATA: Final = ("labels", "annotations")
 
 
 class ConversionError(Exception):
-    """The webhook's answer cannot be used; the text is upstream's, for the client's error."""
+    """The conversion webhook's response is unusable. The message is upstream's and goes to the
+    client.
+    """
 
 
 def rename(obj: Object, api_version: str) -> Object:
-    """Strategy `None`: the same object under another apiVersion."""
+    """Convert with strategy `None`: return the same object with another apiVersion."""
     return {**obj, "apiVersion": api_version}
 
 
 def review_request(
     objects: Sequence[Object], api_version: str, versions: Sequence[str], uid: str
 ) -> Object:
-    """The ConversionReview that requests these objects in a version.
+    """Build the ConversionReview that asks a webhook to convert these objects to `api_version`.
 
     `versions` are the webhook's `conversionReviewVersions`; the first known one is used.
     """
@@ -44,9 +46,9 @@ def review_request(
 
 
 def converted(request: Object, answer: Any) -> list[Object]:
-    """The objects of a ConversionReview's answer, in the order of the request.
+    """Return the converted objects from a webhook's response, in the order of the request.
 
-    Their metadata is the original's but for labels and annotations. Raises ConversionError.
+    They keep their original metadata, except for labels and annotations. Raises ConversionError.
     """
     asked = request["request"]
     originals, api_version = asked["objects"], asked["desiredAPIVersion"]

@@ -1,4 +1,4 @@
-"""Defaults in a schema have to be valid themselves, and without fields that would be pruned."""
+"""Checks that the defaults in a CRD schema are valid and have no fields that would be pruned."""
 
 import copy
 from collections.abc import Iterator
@@ -9,7 +9,9 @@ from podling.kube.objects.field_errors import FieldError
 
 
 def violations(schema: OpenApi, path: str) -> Iterator[FieldError]:
-    """Errors of every default in a structural schema. CEL rules are not applied to them."""
+    """Yield the errors of every default in a structural schema. CEL rules are not applied to
+    them.
+    """
     default = schema.get("default")
     if default is not None:
         where, node = f"{path}.default", compile_schema(schema)

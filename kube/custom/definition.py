@@ -1,7 +1,7 @@
-"""The rules of CustomResourceDefinitions themselves: defaults, validation, warnings.
+"""Defaulting, validation and warnings for CustomResourceDefinition objects.
 
-Upstream moves what all versions have in common to the top before it looks for errors, so that the
-schema of an only version is complained about as `spec.validation.openAPIV3Schema`. Users and tests
+Before validating, upstream moves whatever all versions share to the top level, so errors in the
+schema of a single version are reported under `spec.validation.openAPIV3Schema`. Users and tests
 know those paths, so they are kept.
 """
 
@@ -22,7 +22,9 @@ from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object
 
 RuleCheck = Callable[[OpenApi, str], list[FieldError]]
-"""Errors of the CEL rules in a schema that is right otherwise. The second argument is its path."""
+"""Returns the errors in the CEL rules of an otherwise valid schema, given the schema and its
+path.
+"""
 
 _SHARED: Final = {
     "schema": "validation",
@@ -30,7 +32,7 @@ _SHARED: Final = {
     "additionalPrinterColumns": "additionalPrinterColumns",
     "selectableFields": "selectableFields",
 }
-"""Parts of a version, and what they are called where all versions have the same."""
+"""Maps a field of a version to its name in error paths when all versions have the same value."""
 _REVIEW_VERSIONS: Final = ("v1", "v1beta1")
 _ROOT_WORDS: Final = {
     word: word[0].upper() + word[1:]
@@ -43,13 +45,13 @@ _ROOT_WORDS: Final = {
     "x-kubernetes-preserve-unknown-fields": "XPreserveUnknownFields",
     "x-kubernetes-validations": "XValidations",
 }  # fmt: skip
-"""What may stand beside `properties.status`, and what Go calls it."""
+"""Keywords allowed at the root of a schema with a status subresource, and their Go names."""
 
 
 def set_defaults(definition: Object) -> None:
-    """Fill in what upstream fills in, and note the storage version among those ever stored.
+    """Apply upstream's CRD defaults, and add the storage version to `status.storedVersions`.
 
-    It comes after the status has been set back to what it was, on creation to nothing.
+    Call this after the status has been reset to the stored one, or cleared on creation.
     """
     spec = definition.setdefault("spec", {})
     named = spec.setdefault("names", {})
@@ -70,7 +72,7 @@ def set_defaults(definition: Object) -> None:
 
 
 def versions(definition: Mapping[str, Any]) -> list[Object]:
-    """All versions, served or not."""
+    """Return all versions of a CRD, whether served or not."""
     return (definition.get("spec") or {}).get("versions") or []
 
 
@@ -83,10 +85,10 @@ def schema_of(version: Mapping[str, Any]) -> OpenApi | None:
 def validate(
     definition: Object, old: Object | None = None, check_rules: RuleCheck | None = None
 ) -> list[FieldError]:
-    """Errors of a definition with its defaults, or of an update of `old`.
+    """Return the errors of a defaulted CRD, or of an update of `old`.
 
-    Metadata is checked where that of every kind is, but for the name, which follows from the spec.
-    A schema that an update leaves as it was is not checked again.
+    Metadata is validated elsewhere as for every kind, except for the name, which must match the
+    spec. A schema that an update leaves unchanged is not checked again.
     """
     spec, status = definition["spec"], definition.get("status") or {}
     errors = [*_name(definition)] if old is None else [*_immutables(spec, old)]
@@ -106,7 +108,9 @@ def validate(
 
 
 def _preserve_unknown_fields(spec: Object, old: Object | None) -> Iterator[FieldError]:
-    """The old way to keep unknown fields exists only where it did before."""
+    """Yield errors about the deprecated `spec.preserveUnknownFields`, which only old CRDs may
+    set.
+    """
     path = "spec.preserveUnknownFields"
     schemas = [schema for schema, _, _ in _schemas(spec)]
     parts = (part for schema in schemas for part in structural_rules.parts(schema))
@@ -126,8 +130,11 @@ def _preserve_unknown_fields(spec: Object, old: Object | None) -> Iterator[Field
 def schema_violations(
     schema: OpenApi, path: str, has_status: bool, check_rules: RuleCheck | None = None
 ) -> list[FieldError]:
-    """Errors of one `openAPIV3Schema`. `has_status`: the subresource exists, which reads the part
-    below `properties.status` alone."""
+    """Return the errors of one `openAPIV3Schema`.
+
+    `has_status` says that the status subresource is on, which validates with `properties.status`
+    alone.
+    """
     errors = list(_root(schema, path, has_status))
     unsupported = structural_rules.unsupported(schema)
     if not unsupported:
@@ -164,7 +171,10 @@ def _name(definition: Object) -> Iterator[FieldError]:
 
 
 def _immutables(spec: Object, old: Object) -> Iterator[FieldError]:
-    """Where objects are stored follows from these; the last two matter once there can be some."""
+    """Yield errors for changes to the fields that determine where objects are stored.
+
+    Scope and kind become immutable only once the CRD is established.
+    """
     before = old["spec"]
     fields: list[tuple[str, Any, Any]] = [
         ("group", spec.get("group"), before.get("group")),
@@ -231,7 +241,9 @@ def _versions(spec: Object) -> Iterator[FieldError]:
 
 
 def _parts(spec: Object, name: str) -> Iterator[tuple[Any, str, Object]]:
-    """(part, path, version) of each version that has it; only once if all have the same."""
+    """Yield (value, path, version) for each version that has the field `name`; once if all are
+    equal.
+    """
     all_versions: list[Object] = spec.get("versions") or []
     if all_versions and all(one.get(name) == all_versions[0].get(name) for one in all_versions):
         places = [(f"spec.{_SHARED[name]}", all_versions[0])]
@@ -243,7 +255,9 @@ def _parts(spec: Object, name: str) -> Iterator[tuple[Any, str, Object]]:
 
 
 def _schemas(spec: Object) -> Iterator[tuple[OpenApi, str, bool]]:
-    """(schema, path, whether there is a status subresource) of the same."""
+    """Yield (schema, path, whether there is a status subresource) for each version, as `_parts`
+    does.
+    """
     for part, path, version in _parts(spec, "schema"):
         if part.get("openAPIV3Schema") is not None:
             sharing = spec["versions"] if path == "spec.validation" else [version]

@@ -1,4 +1,4 @@
-"""Whole resources inside a custom resource: `x-kubernetes-embedded-resource: true`."""
+"""Validates embedded resources (`x-kubernetes-embedded-resource: true`) in a custom resource."""
 
 import copy
 from collections.abc import Iterator, Mapping
@@ -16,7 +16,9 @@ _NAMES = ("name", "generateName")
 
 
 def violations(node: Structural, value: Any, path: str = "") -> Iterator[FieldError]:
-    """What is wrong with apiVersion, kind and metadata of every resource inside a value."""
+    """Yield the errors in the apiVersion, kind and metadata of every resource embedded in a
+    value.
+    """
     if not node.has_embedded:
         return
     if type(value) is dict:
@@ -37,7 +39,7 @@ def join(path: str, name: str) -> str:
 
 
 def resource_violations(obj: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """The same for one resource, which lies at the path."""
+    """Yield the errors in the apiVersion, kind and metadata of the one resource at `path`."""
     for name, errors in (("apiVersion", _api_version_errors), ("kind", _kind_errors)):
         field = join(path, name)
         if name not in obj:

@@ -1,7 +1,7 @@
-"""Which names a definition gets, and from when on its resources are served: its status.
+"""Computes a CRD's status: its accepted names and whether it is established.
 
-Two definitions of a group may not share a plural, singular or short name, nor a kind or list kind.
-Who was there first keeps them; the other one is not established until they are free.
+Two CRDs of a group may not share a plural, singular or short name, nor a kind or list kind. The
+first to be accepted keeps them; the other is not established until they are free.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,7 +17,7 @@ ESTABLISHED: Final = "Established"
 TERMINATING: Final = "Terminating"
 NON_STRUCTURAL: Final = "NonStructuralSchema"
 FINALIZER: Final = "customresourcecleanup.apiextensions.k8s.io"
-"""Keeps a definition until all of its resources are deleted."""
+"""The finalizer that keeps a CRD until all of its custom resources are deleted."""
 
 _RESOURCE_NAMES: Final = ("plural", "singular")
 _KIND_NAMES: Final = ("kind", "listKind")
@@ -25,7 +25,7 @@ _KIND_NAMES: Final = ("kind", "listKind")
 
 @dataclass(frozen=True, slots=True)
 class TakenNames:
-    """Names of one group that other definitions have."""
+    """The names in an API group that other CRDs already use."""
 
     resources: frozenset[str] = frozenset()
     """Plurals, singulars and short names."""
@@ -36,7 +36,7 @@ class TakenNames:
 
 
 def taken_names(crd: Mapping[str, Any], definitions: Iterable[Mapping[str, Any]]) -> TakenNames:
-    """What the other definitions of the same group were given."""
+    """Return the accepted names of the other CRDs in the same group."""
     resources: set[str] = set()
     kinds: set[str] = set()
     for other in definitions:
@@ -51,17 +51,17 @@ def taken_names(crd: Mapping[str, Any], definitions: Iterable[Mapping[str, Any]]
 
 @dataclass(slots=True)
 class _Names:
-    """The names a definition has so far, and the last conflict."""
+    """The names accepted for a CRD so far, and the last conflict found."""
 
     accepted: Object
     conflict: tuple[str, str] | None = field(default=None)
 
 
 def status(crd: Object, taken: TakenNames, now: float) -> Object:
-    """The status a definition should have. `taken`: names that it cannot get; `now`: since 1970.
+    """Return the status that a CRD should have. `taken` has the names in use; `now` is Unix time.
 
-    Nothing changes where it has that status already, `lastTransitionTime` included. A definition
-    that is established stays so, even if its names conflict later.
+    If the CRD already has that status, nothing changes, including `lastTransitionTime`. An
+    established CRD stays established even if its names conflict later.
     """
     result = dict(crd.get("status") or {})
     names = _accept(crd, taken)
@@ -133,7 +133,9 @@ def _established(crd: Object, names: _Names) -> tuple[str, str, str]:
 
 
 def _report_schemas(crd: Object, found: list[Object], now: float) -> list[Object]:
-    """Only definitions from before this was refused can have such schemas."""
+    """Set or clear the NonStructuralSchema condition, which only CRDs predating that check can
+    need.
+    """
     texts = []
     if crd["spec"].get("preserveUnknownFields"):
         texts.append("spec.preserveUnknownFields: Invalid value: true: must be false")
@@ -150,9 +152,9 @@ def _report_schemas(crd: Object, found: list[Object], now: float) -> list[Object
 
 
 def terminating(crd: Object, remaining: int | None, now: float) -> Object:
-    """The status of a definition that is being deleted, while resources of it remain.
+    """Return the status of a CRD that is being deleted, given how many custom resources remain.
 
-    None: their deletion has just begun; 0: all are gone, and FINALIZER can be removed.
+    `remaining` is None if their deletion has just begun. At 0, FINALIZER can be removed.
     """
     if remaining == 0:
         said = conditions.FALSE, "InstanceDeletionCompleted", "removed all instances"

@@ -1,4 +1,4 @@
-"""Paths to one field of a custom resource, as definitions have them: `.spec.size`."""
+"""Resolves the simple field paths used in CRDs, such as `.spec.size`, against a schema."""
 
 import re
 from typing import Any
@@ -9,7 +9,7 @@ _TOKENS = re.compile(r"'(?:[^'\\]|\\.)*'|[.\[\]]|[^.\[\]]+")
 
 
 class PathError(ValueError):
-    """The path leads to nothing that the schema knows; the text is upstream's."""
+    """The path is malformed or names no field of the schema. The message is upstream's."""
 
 
 def resolve(path: str, schema: OpenApi, *, subscripts: bool = True) -> tuple[list[str], OpenApi]:

@@ -1,4 +1,4 @@
-"""String formats that Kubernetes checks in custom resources; an unknown format checks nothing.
+"""The string formats that Kubernetes checks in custom resources. Unknown formats are ignored.
 
 Source: the API reference of JSONSchemaProps, `format`. Where the prose leaves room, Go's parsers
 decide: net.ParseIP, net/mail, url.ParseRequestURI, time.ParseDuration.
@@ -15,12 +15,14 @@ Predicate = Callable[[str], object]
 
 
 def find(schema_type: str, format: str) -> Predicate | None:  # noqa: A002
-    """The check of a format, or None where the format means nothing for texts of that type."""
+    """Return the check for a string format, or None if the format is unknown or the type is no
+    string.
+    """
     return _FORMATS.get(format.replace("-", "")) if schema_type in ("", "string") else None
 
 
 def is_supported(schema_type: str, format: str) -> bool:  # noqa: A002
-    """Whether a schema's format has a meaning; any other one is ignored, with a warning."""
+    """Whether the format is known for this type. Unknown formats are ignored with a warning."""
     numeric = {"integer": ("int32", "int64"), "number": ("float", "double")}.get(schema_type)
     if numeric is not None:
         return format in numeric
@@ -28,7 +30,9 @@ def is_supported(schema_type: str, format: str) -> bool:  # noqa: A002
 
 
 def _full(pattern: str, flags: int = 0) -> Predicate:
-    """For patterns that Python's engine matches in linear time; compiled when first asked for."""
+    """Return a lazily compiled full-match test. Use only patterns that `re` matches in linear
+    time.
+    """
     return partial(re.fullmatch, pattern, flags=re.ASCII | flags)
 
 
@@ -40,7 +44,7 @@ def _uuid(version: str, variant: str = "[0-9a-f]") -> Predicate:
 
 
 def _without_zeros(address: str) -> str:
-    """IPv4 parts are decimal for Kubernetes even where they begin with zeros."""
+    """Strip leading zeros from IPv4 octets, which Kubernetes reads as decimal."""
     return re.sub(r"(^|\.)0+(?=[0-9])", r"\1", address)
 
 
@@ -81,7 +85,7 @@ _BAD_URI = re.compile(r"[\x00-\x1f\x7f]|%(?![0-9A-Fa-f]{2})")
 
 
 def _is_uri(text: str) -> bool:
-    """An absolute URI, or an absolute path."""
+    """Whether the string is an absolute URI or an absolute path."""
     if text == "*":  # as in `OPTIONS *`
         return True
     match = _REQUEST_URI.fullmatch(text)
@@ -95,7 +99,7 @@ _ADDRESS = _full(rf"""(?:{_ATOM}(?:\.{_ATOM})*|"[^"]*")@(?:{_ATOM}(?:\.{_ATOM})*
 
 
 def _is_email(text: str) -> bool:
-    """`bob@example.com`, also with a name in front: `Bob <bob@example.com>`."""
+    """Whether the string is an email address: `bob@example.com` or `Bob <bob@example.com>`."""
     text = text.strip(" \t")
     if text.endswith(">"):
         text = text[text.rfind("<") + 1 : -1]
@@ -103,8 +107,10 @@ def _is_email(text: str) -> bool:
 
 
 def _is_hostname(text: str) -> bool:
-    """Labels of letters, digits and symbols. A single one has a dash in second place at most, the
-    last of several has letters only."""
+    """Whether the string is a host name, with labels of letters, digits and symbols.
+
+    A lone label may have a dash only in second place. The last of several labels has only letters.
+    """
     *domain, last = text.split(".")
     if len(text.encode()) > 255 or not last or len(last.encode()) > 63:
         return False
@@ -148,7 +154,9 @@ _UNIT_BEGINNINGS = ("nano", "micro", "milli", "sec", "min", "hour", "day", "week
 
 
 def _is_duration(text: str) -> bool:
-    """Go's `1h5m`, and texts with a worded unit such as `3 days`."""
+    """Whether the string is a Go duration such as `1h5m`, or has a spelled-out unit as in `3
+    days`.
+    """
     if _GO_DURATION(text):
         return True
     units = [unit.lower() for unit in _WORDED.findall(text)]

@@ -1,4 +1,4 @@
-"""Values as Go prints them, since clients compare upstream's messages as text."""
+"""Formats values as Go prints them, because clients compare upstream's messages as text."""
 
 from typing import Any
 
@@ -6,7 +6,9 @@ import orjson
 
 
 def number(value: float) -> str:
-    """As `%v` does: no `.0`, and an exponent from a million on."""
+    """Format a number like Go's `%v`: without `.0`, and floats with an exponent from a million
+    up.
+    """
     if isinstance(value, int):
         return str(value)
     if value == 0 or 1e-4 <= abs(value) < 1e6:
@@ -15,7 +17,7 @@ def number(value: float) -> str:
 
 
 def value(found: Any) -> str:
-    """As in `Invalid value: …`: texts in quotes, objects as JSON with sorted keys."""
+    """Format a value for `Invalid value: …`: strings quoted, objects as JSON with sorted keys."""
     if isinstance(found, int | float) and not isinstance(found, bool):
         return number(found)
     text = orjson.dumps(_whole(found), option=orjson.OPT_SORT_KEYS).decode()
@@ -26,7 +28,7 @@ def value(found: Any) -> str:
 
 
 def _whole(found: Any) -> Any:
-    """The same JSON, in which 4.0 is written as 4."""
+    """Return the same JSON with whole floats turned into integers, so that 4.0 prints as 4."""
     if isinstance(found, dict):
         return {key: _whole(one) for key, one in found.items()}
     if isinstance(found, list):

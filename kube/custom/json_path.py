@@ -1,8 +1,8 @@
-"""The JSONPath of printer columns: kubectl's, but for `range` and text around it.
+"""JSONPath for printer columns: kubectl's dialect, without `range` and surrounding text.
 
-`.spec.image`, `.metadata.labels['app']`, `.metadata.labels.app\\.io/name`, `.spec.ports[0:2].name`,
-`.status.conditions[?(@.type=="Ready")].status`, `..name`, `[*]`. A path that leads nowhere finds
-nothing. Source: the Kubernetes page "JSONPath Support".
+Examples: `.spec.image`, `.metadata.labels['app']`, `.metadata.labels.app\\.io/name`,
+`.spec.ports[0:2].name`, `.status.conditions[?(@.type=="Ready")].status`, `..name`, `[*]`. A path to
+a missing field finds nothing. Source: the Kubernetes page "JSONPath Support".
 """
 
 import operator
@@ -18,15 +18,17 @@ class JsonPathError(ValueError):
 
 
 class JsonPath:
-    """A path, parsed once."""
+    """A parsed JSONPath expression."""
 
     def __init__(self, text: str) -> None:
-        """Raises JsonPathError."""
+        """Parse the path. Raises JsonPathError."""
         self.text = text
         self._steps = tuple(_parse(text))
 
     def find(self, obj: Any) -> list[Any]:
-        """Every value that the path leads to. Raises JsonPathError where a list is expected."""
+        """Return every value that the path selects. Raises JsonPathError if it indexes a
+        non-list.
+        """
         found = [obj]
         for step in self._steps:
             found = step(found)
@@ -67,7 +69,9 @@ def _parse(text: str) -> Iterator[Step]:
 
 
 def _closing(text: str, start: int) -> int:
-    """Where the bracket ends that begins at `start`; quoted text may hold brackets."""
+    """Return the position where the bracket opened at `start` closes, ignoring brackets in
+    quotes.
+    """
     quote, depth = "", 0
     for place in range(start, len(text)):
         char = text[place]
@@ -107,7 +111,7 @@ def _bracket(inner: str) -> Step:
 
 
 def _slice(start: int | None, end: int | None, step: int | None) -> Step:
-    """Items from one index up to another, which both have to be inside of the list."""
+    """Return the step that slices a list. Both bounds must be within the list."""
 
     def pick(values: list[Any]) -> list[Any]:
         found: list[Any] = []
@@ -158,7 +162,7 @@ def _children(values: list[Any]) -> list[Any]:
 
 
 def _descendants(values: list[Any]) -> list[Any]:
-    """The values that hold others, themselves first."""
+    """Return all non-empty objects and lists in `values`, recursively, parents first."""
     found = []
     for value in values:
         if isinstance(value, dict | list) and value:
@@ -167,7 +171,7 @@ def _descendants(values: list[Any]) -> list[Any]:
 
 
 def _filter(text: str) -> Step:
-    """The items of a list for which a field exists, or compares as the filter requires."""
+    """Return the step that keeps the list items for which a field exists or a comparison holds."""
     match = _COMPARISON.fullmatch(text)
     if match is None:
         wanted = tuple(_parse(text))
@@ -199,7 +203,7 @@ def _apply(steps: tuple[Step, ...], value: Any) -> list[Any]:
 
 
 def _operand(text: str) -> Callable[[Any], list[Any]]:
-    """A path from the item, or a literal."""
+    """Parse one side of a filter comparison: a literal, or a path relative to the item."""
     if re.fullmatch(r"'.*'|\".*\"", text, re.S):
         literal: Any = re.sub(r"\\(.)", r"\1", text[1:-1])
     elif text in ("true", "false"):

@@ -1,4 +1,4 @@
-"""Limits of numbers in a schema. Go's types show through: what fits, how numbers are written."""
+"""Validates numbers against a schema's limits, with Go's numeric ranges and formatting."""
 
 import math
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ _LARGEST_WHOLE = 2**53 - 1
 
 
 def is_whole(value: float) -> bool:
-    """Whether a number with a fraction part is an integer, as 3.0 does."""
+    """Whether a float counts as an integer, as 3.0 does."""
     if not math.isfinite(value) or abs(value) > _LARGEST_WHOLE:
         return False
     nearest = round(value)
@@ -19,7 +19,7 @@ def is_whole(value: float) -> bool:
 
 
 def misfits(node: Structural, value: float) -> Iterator[str]:
-    """The number, and limits of the schema, that its type and format cannot hold."""
+    """Yield an error if the number, or a limit in the schema, does not fit the type and format."""
     kind = node.types[0] if len(node.types) == 1 else ""
     form = node.format if kind else ""
     if not kind:
@@ -45,7 +45,7 @@ def _fits(value: float, kind: str, form: str) -> bool:
 
 
 def violations(node: Structural, value: float) -> Iterator[str]:
-    """What the number should be, and is not: `less than or equal to 10`."""
+    """Yield each limit that the number violates, worded like `less than or equal to 10`."""
     rules = node.rules
     factor, most, least = rules.get("multipleOf"), rules.get("maximum"), rules.get("minimum")
     if factor is not None and not _is_multiple(value, factor):
@@ -67,7 +67,7 @@ def violations(node: Structural, value: float) -> Iterator[str]:
 
 
 def _comparable(node: Structural, limit: float, value: float) -> float:
-    """Go compares integers with integers, for which it cuts off a limit's fraction."""
+    """Return the limit to compare with. For an integer value, Go truncates the limit's fraction."""
     cut_off = isinstance(value, int) and node.types != ("integer",)
     return int(limit) if cut_off else limit
 

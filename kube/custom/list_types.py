@@ -1,4 +1,6 @@
-"""Lists with identity: `x-kubernetes-list-type: set` and `map` allow no two equal items or keys."""
+"""Checks that lists with `x-kubernetes-list-type` `set` or `map` have no duplicate items or
+keys.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -11,7 +13,9 @@ from podling.kube.objects.field_errors import DUPLICATE, INVALID, FieldError
 
 
 def duplicates(node: Structural, value: Any, path: str = "") -> Iterator[FieldError]:
-    """An error for the second of several equal items, wherever there are any."""
+    """Yield an error for the second occurrence of each duplicate item, at any depth of the
+    value.
+    """
     if not node.has_unique_lists:
         return
     if type(value) is dict:
@@ -50,7 +54,7 @@ def _repeated_keys(node: Structural, items: list[Any], path: str) -> Iterator[Fi
 
 
 def _have_different_texts(node: Structural, items: list[Any]) -> bool:
-    """Whether it is plain at a glance that no two items have the same keys."""
+    """Whether all items have distinct string values for the list's single key; a fast path."""
     if len(node.list_map_keys) != 1:
         return False
     key = node.list_map_keys[0]
@@ -59,7 +63,7 @@ def _have_different_texts(node: Structural, items: list[Any]) -> bool:
 
 
 def _repeated(values: list[Any], path: str) -> Iterator[FieldError]:
-    """One error for each value that occurs more than once, where it does for the second time."""
+    """Yield one error for each repeated value, at its second occurrence."""
     seen: dict[bytes, int] = {}
     for index, value in enumerate(values):
         text = orjson.dumps(value, option=orjson.OPT_SORT_KEYS)

@@ -1,7 +1,7 @@
-"""The schemas of custom resources in `/openapi/v3` and `/openapi/v2`: what `kubectl explain` reads.
+"""Publishes CRD schemas in `/openapi/v3` and `/openapi/v2`, which `kubectl explain` reads.
 
-Version 2 can say less, and kubectl's checks against it know no exceptions: what it would refuse
-wrongly is left out there, as upstream does.
+OpenAPI v2 is less expressive, and kubectl validates strictly against it. So, as upstream does,
+anything that would make kubectl wrongly refuse an object is left out of v2.
 """
 
 from collections.abc import Callable, Mapping
@@ -48,21 +48,23 @@ _JUNCTORS: Final = ("allOf", "anyOf", "oneOf", "not")
 _INT_OR_STRING: Final = [{"type": "integer"}, {"type": "string"}]
 
 _Reference = Callable[[str, str], Object]
-"""(type, description) -> a schema that refers to the type."""
+"""Given a type name and a description, returns a schema that refers to that type."""
 
 
 def schemas_v3(definition: Mapping[str, Any], version: Mapping[str, Any]) -> dict[str, Object]:
-    """Type name -> schema for `components.schemas`: the kind's, and its list's."""
+    """Return the OpenAPI v3 `components.schemas` entries for a CRD version's kind and list kind."""
     return _schemas(definition, version, _reference_v3, _v3)
 
 
 def schemas_v2(definition: Mapping[str, Any], version: Mapping[str, Any]) -> dict[str, Object]:
-    """The same for `definitions`."""
+    """Return the OpenAPI v2 `definitions` entries for a CRD version's kind and list kind."""
     return _schemas(definition, version, _reference_v2, _v2)
 
 
 def _reference_v3(name: str, description: str = "") -> Object:
-    """In OpenAPI v3.0 nothing may stand beside `$ref`."""
+    """Return a reference to a type. OpenAPI v3.0 allows nothing beside `$ref`, hence the
+    `allOf`.
+    """
     reference = {"$ref": f"#/components/schemas/{name}"}
     return {"description": description, "allOf": [reference]} if description else reference
 
@@ -125,7 +127,7 @@ def _add_metadata(schema: Object, type_meta: Mapping[str, OpenApi], reference: _
 
 
 def _describe_embedded(schema: Object, reference: _Reference) -> None:
-    """Resources inside the resource have apiVersion, kind and metadata, too."""
+    """Add apiVersion, kind and metadata to the schema of every embedded resource."""
     for inner in (schema.get("properties") or {}).values():
         _describe_embedded(inner, reference)
     for word in ("items", "additionalProperties"):
@@ -139,7 +141,7 @@ def _describe_embedded(schema: Object, reference: _Reference) -> None:
 
 
 def _with_inner(schema: OpenApi, convert: Callable[[OpenApi], Object]) -> Object:
-    """A copy whose inner schemas are converted. A default of null is none."""
+    """Return a copy of the schema with its subschemas converted, and null keywords dropped."""
     result = {word: value for word, value in schema.items() if value is not None}
     if schema.get("properties"):
         result["properties"] = {name: convert(one) for name, one in schema["properties"].items()}
@@ -176,7 +178,9 @@ def _v2(schema: OpenApi) -> Object:
 
 
 def _relax_required(schema: dict[str, Any]) -> None:
-    """A null is the same as a missing field here, so nothing nullable is required."""
+    """Remove nullable fields from `required`, because v2 treats null the same as a missing
+    field.
+    """
     properties, additional = schema.get("properties") or {}, schema.get("additionalProperties")
     required = [
         name

@@ -1,7 +1,7 @@
-"""Regular expressions of schemas: RE2's syntax and its promise, linear time for any pattern.
+"""Compiles the regular expressions of CRD schemas with RE2, which matches in linear time.
 
-Kubernetes hands `pattern` to Go's engine, which is RE2 too. Python's own engine reads some patterns
-differently and backtracks without end on others, so that one definition could stop a server.
+Kubernetes passes `pattern` to Go's engine, which is RE2 too. Python's own engine reads some
+patterns differently and backtracks without end on others, so that one CRD could hang a server.
 """
 
 from collections.abc import Callable
@@ -23,16 +23,16 @@ _GO_TEXTS = {
     "no argument for repetition operator": "missing argument to repetition operator",
     "pattern too large - compile failed": "expression too large",
 }
-"""What Go calls the same mistakes."""
+"""Maps RE2's error texts to Go's wording of the same errors."""
 
 
 class PatternError(ValueError):
-    """The pattern is not a regular expression; the text is Go's."""
+    """The pattern is not a valid regular expression. The message is Go's."""
 
 
 @lru_cache(maxsize=4096)
 def matcher(pattern: str) -> Callable[[str], object]:
-    """A function that is truthy for texts in which the pattern occurs. Raises PatternError."""
+    """Return a function that is truthy for strings that contain a match. Raises PatternError."""
     # A set of one pattern answers yes or no in a tenth of the time that a match object takes.
     patterns = re2.Set.SearchSet(_OPTIONS)
     match: Callable[[str], object] = patterns.Match

@@ -1,8 +1,8 @@
-"""What decoding does to a custom resource: unknown fields go, nulls go, defaults come.
+"""Pruning and defaulting of custom resources.
 
-In upstream's order: `prune` drops unknown fields, and nulls that are neither allowed nor replaced
-by a default; `default` then fills in. Both run on what is written and on what is read from the
-store, because the schema may have changed since.
+The order is upstream's. First `prune` drops unknown fields, and nulls that are neither allowed nor
+replaced by a default. Then `default` fills in defaults. Both run on objects being written and on
+objects read from the store, because the schema may have changed since.
 """
 
 from typing import Any, NamedTuple
@@ -26,7 +26,7 @@ class _Walk(NamedTuple):
 
 
 def prune(node: Structural, obj: Object, *, keep_nulls: bool = False) -> list[str]:
-    """Drop what the schema does not know, in place; returns the paths of what was unknown, sorted.
+    """Drop unknown fields in place, and return their paths, sorted.
 
     The root's apiVersion, kind and metadata are left alone. `keep_nulls` is for server-side apply,
     where a null is a value.
@@ -37,7 +37,7 @@ def prune(node: Structural, obj: Object, *, keep_nulls: bool = False) -> list[st
 
 
 def prune_value(node: Structural, value: Any) -> list[str]:
-    """The same for a value that is no whole resource, such as a default."""
+    """Like `prune`, for a value that is not a whole resource, such as a default."""
     walk = _Walk([])
     _prune(node, value, None, walk)
     return sorted(walk.unknown)
@@ -63,7 +63,9 @@ def _prune(node: Structural | None, value: Any, path: _Path, walk: _Walk) -> Non
 def _prune_preserved_list(
     items: Structural | None, values: list[Any], path: _Path, walk: _Walk
 ) -> None:
-    """Below `x-kubernetes-preserve-unknown-fields` on a list, unknown fields of its items stay."""
+    """Prune a list with `x-kubernetes-preserve-unknown-fields`, keeping its items' unknown
+    fields.
+    """
     if items is None:
         return
     for index, item in enumerate(values):
@@ -104,7 +106,7 @@ def _prune_object(
 
 
 def _prune_metadata(metadata: Any, path: _Path, walk: _Walk) -> None:
-    """The metadata of a resource inside this one has the fields that all metadata has."""
+    """Prune the metadata of an embedded resource to the fields of ObjectMeta."""
     if type(metadata) is dict:
         before = _text(path)
         walk.unknown.extend(
@@ -113,7 +115,7 @@ def _prune_metadata(metadata: Any, path: _Path, walk: _Walk) -> None:
 
 
 def default(node: Structural, value: Any) -> None:
-    """Fill in, in place, what is missing, and what is null though it may not be."""
+    """Apply defaults in place, to missing fields and to nulls that the schema does not allow."""
     if not node.has_defaults:
         return
     if type(value) is dict:
@@ -146,7 +148,9 @@ def _defaulted_item(node: Structural, item: Any) -> Any:
 
 
 def _copy(value: Any) -> Any:
-    """A copy of a default, since what is filled in may be changed later."""
+    """Return a deep copy of a default, because the object that receives it may be modified
+    later.
+    """
     return orjson.loads(orjson.dumps(value)) if type(value) in (dict, list) else value
 
 

@@ -1,4 +1,4 @@
-"""What a schema in a CustomResourceDefinition may say, beyond being structural."""
+"""Validates the keywords of a CRD schema, beyond the rules for being structural."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -29,16 +29,16 @@ class _Place:
 
     path: str
     in_metadata: bool = False
-    """Below apiVersion, kind or metadata."""
+    """Whether the schema is inside apiVersion, kind or metadata."""
     no_defaults: str = ""
-    """Why there may be no defaults here."""
+    """The reason why defaults are forbidden here; empty if they are allowed."""
 
     def at(self, step: str) -> "_Place":
         return replace(self, path=f"{self.path}.{step}")
 
 
 def violations(schema: OpenApi, path: str) -> list[FieldError]:
-    """Every rule that a version's schema breaks."""
+    """Return the errors in a CRD version's schema."""
     return list(_schema(schema, _Place(path), is_root=True))
 
 
@@ -108,7 +108,7 @@ def _words(schema: OpenApi, place: _Place) -> Iterator[FieldError]:
 
 
 def _demand(path: str, found: Any, text: str) -> FieldError:
-    """Required where there is nothing, invalid where there is something else."""
+    """Return a Required error if the value is missing, or an Invalid error if it is wrong."""
     return FieldError.invalid(path, found, text) if found else FieldError.required(path, text)
 
 
@@ -188,7 +188,7 @@ def _list_map_key(schema: OpenApi, required: bool, path: str) -> Iterator[FieldE
 
 
 def _rule(rule: Mapping[str, Any], schema: OpenApi, path: str) -> Iterator[FieldError]:
-    """The form of a CEL rule. Whether it compiles is not checked here."""
+    """Yield errors in the fields of a CEL rule. Whether it compiles is not checked here."""
     text, message = rule.get("rule") or "", rule.get("message") or ""
     if not text.strip():
         yield FieldError.required(f"{path}.rule", "rule is not specified")
@@ -226,7 +226,7 @@ def _has_line_breaks(text: str) -> bool:
 
 
 def warnings(schema: OpenApi) -> list[str]:
-    """What is accepted, and does not do what its author may think."""
+    """Return warnings about parts of a schema that are valid but may not work as intended."""
     texts = []
     for part in structural_rules.parts(schema):
         form, kind, items = part.get("format"), part.get("type") or "", part.get("items")

@@ -1,8 +1,8 @@
-"""A version's `openAPIV3Schema`, compiled once into what pruning, defaulting and validation read.
+"""Compiles a CRD version's `openAPIV3Schema` into the tree that pruning and validation read.
 
 `Structural` is upstream's name for a schema in which every field has one type and one place, so
-that unknown fields can be recognised. Parts below `allOf`, `anyOf`, `oneOf` and `not` are
-of the same class; they only validate.
+that unknown fields can be recognized. Defaulting reads the same tree. Subschemas under `allOf`,
+`anyOf`, `oneOf` and `not` use the same class, but only validate.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,7 +24,7 @@ _RULES = frozenset(
         "oneOf", "not", "properties", "additionalProperties", "items",
     }
 )  # fmt: skip
-"""Keywords without any of which, and without a format, only the type of a value counts."""
+"""Keywords that constrain a value. Without any of them or a format, only its type is checked."""
 _SIZES = frozenset({"minItems", "maxItems", "uniqueItems", "minProperties", "maxProperties"})
 _LIMITS = frozenset({"minimum", "maximum"})
 _SMALL = 2**31 - 1
@@ -33,28 +33,32 @@ _ONLY_TYPED = frozenset({"type", "description"})
 
 @dataclass(slots=True, eq=False)
 class Structural:
-    """One node of a schema."""
+    """One node of a compiled CRD schema."""
 
     types: tuple[str, ...] = ()
     accepts: frozenset[type] = frozenset()
-    """Python's types of the values that `types` allows, as parsed from JSON."""
+    """The Python types of the JSON values that `types` allows."""
     only_type: frozenset[type] = frozenset()
-    """The same where nothing but the type matters, so that a value needs no further look."""
+    """Equal to `accepts` if the type is the only constraint, so that other checks can be
+    skipped.
+    """
     safe: range = range(0)
-    """Integers that need no further look, either."""
+    """Integers that are known to be valid, so that other checks can be skipped."""
     format: str = ""
-    """Empty where the format has no meaning for the type."""
+    """The OpenAPI format; empty if there is none or it is unknown for the type."""
     is_format: formats.Predicate | None = None
     weight: int = 0
-    """How many checks there are of a value's type and format, for `values`."""
+    """Number of type and format checks that apply, which `values` uses to rank failed
+    alternatives.
+    """
     nullable: bool = False
     default: Any = None
-    """None where there is no default: a default of null counts as none."""
+    """The default value, or None. A default of null counts as no default."""
     properties: "dict[str, Structural]" = field(default_factory=dict)
     additional: "Structural | None" = None
-    """Of the values of unnamed fields."""
+    """The schema of the values of `additionalProperties`."""
     allows_additional: bool | None = None
-    """`additionalProperties` in short; None where the schema does not have it."""
+    """Whether `additionalProperties` allows other fields; None if the keyword is absent."""
     items: "Structural | None" = None
     all_of: "tuple[Structural, ...]" = ()
     any_of: "tuple[Structural, ...]" = ()
@@ -62,19 +66,21 @@ class Structural:
     not_: "Structural | None" = None
     has_junctors: bool = False
     matches: Callable[[str], object] | None = None
-    """Of `pattern`: truthy for texts that match."""
+    """The compiled `pattern`; truthy for strings that match."""
     enum: tuple[Any, ...] = ()
     has_size_rules: bool = False
-    """For lists and objects: there is something to count, or items must be unique."""
+    """Whether a list or object has a size limit or requires unique items."""
     rules: Mapping[str, Any] = field(default_factory=dict)
-    """The schema itself, for limits: `maximum`, `minLength`, `enum`."""
+    """The raw schema, for looking up limits such as `maximum`, `minLength` and `enum`."""
     preserves_unknown: bool = False
     embedded: bool = False
-    """An object with apiVersion, kind and metadata of its own."""
+    """Whether this is an embedded resource, with its own apiVersion, kind and metadata."""
     list_type: str = ""
     list_map_keys: tuple[str, ...] = ()
     has_defaults: bool = False
-    """Here or below; likewise the next two."""
+    """Whether this node or one below it has a default. The next two flags also cover
+    descendants.
+    """
     has_embedded: bool = False
     has_unique_lists: bool = False
 
@@ -84,7 +90,7 @@ class Structural:
 
 
 def compile_schema(schema: OpenApi | None) -> Structural:
-    """A schema that `definition.validate` accepted, as a tree of nodes.
+    """Compile a schema that `definition.validate` accepted into a tree of nodes.
 
     Raises patterns.PatternError if one of its patterns cannot be compiled.
     """
@@ -95,7 +101,7 @@ def compile_schema(schema: OpenApi | None) -> Structural:
 
 @cache
 def _only_typed(kind: str) -> Structural:
-    """Most nodes of a large schema are plain texts, numbers and flags: they share one node each."""
+    """Return the shared node for a schema with only a type, as most nodes of a large schema are."""
     return _compile({"type": kind})
 
 
@@ -128,7 +134,7 @@ def _types(raw: OpenApi) -> tuple[str, ...]:
 
 
 def _compile_values(node: Structural, raw: OpenApi) -> None:
-    """The constraints on the value itself."""
+    """Compile the constraints on the value itself into `node`."""
     accepts = {_PYTHON_TYPES[name] for name in node.types if name in _PYTHON_TYPES}
     if float in accepts:
         accepts.add(int)
@@ -149,7 +155,7 @@ def _compile_values(node: Structural, raw: OpenApi) -> None:
 
 
 def _safe_integers(raw: OpenApi) -> range:
-    """Those that pass the limits and fit every format: JSON has larger ones than upstream."""
+    """Return a range of integers that pass the schema's limits and fit every integer format."""
     least, most = raw.get("minimum", -_SMALL), raw.get("maximum", _SMALL)
     if not isinstance(least, int) or not isinstance(most, int):
         return range(0)

@@ -1,7 +1,7 @@
-"""When a schema is structural: each field has one type, said once and outside of `allOf` and co.
+"""Checks that a CRD schema is structural: each field has one type, given outside `allOf` etc.
 
-Only then can unknown fields be recognised. Source: the Kubernetes page "Extend the
-Kubernetes API with CustomResourceDefinitions", "Specifying a structural schema".
+Only then can unknown fields be recognized. Source: the Kubernetes page "Extend the Kubernetes API
+with CustomResourceDefinitions", "Specifying a structural schema".
 """
 
 from collections.abc import Iterator, Mapping
@@ -39,7 +39,9 @@ _FORBIDDEN_WHEN_EMPTY: Final = ("default", "additionalProperties")
 
 
 def unsupported(schema: OpenApi) -> str:
-    """The keyword that cannot be in any structural schema, as upstream complains; or empty."""
+    """Return upstream's error for a keyword that no structural schema may use; empty if there is
+    none.
+    """
     for part in parts(schema):
         for word in _UNSUPPORTED:
             if part.get(word) is not None and part[word] not in ("", {}):
@@ -52,13 +54,13 @@ def unsupported(schema: OpenApi) -> str:
 
 
 def is_set(schema: OpenApi, word: str) -> bool:
-    """Whether a keyword is more than Go's zero value."""
+    """Whether a keyword is set to something other than Go's zero value."""
     value = schema[word]
     return value not in (None, "") and (value is not False or word == "additionalProperties")
 
 
 def parts(schema: OpenApi) -> Iterator[OpenApi]:
-    """The schema and every schema in it."""
+    """Yield the schema and all of its subschemas."""
     waiting = [schema]
     while waiting:
         part = waiting.pop()
@@ -74,13 +76,15 @@ def parts(schema: OpenApi) -> Iterator[OpenApi]:
 
 
 def violations(schema: OpenApi, path: str) -> list[FieldError]:
-    """Why a schema is not structural, sorted by text as upstream's are."""
+    """Return the reasons why a schema is not structural, sorted by message as upstream's are."""
     errors = [*_node(schema, ROOT, path), *_incomplete(schema, schema, path, path)]
     return sorted(errors, key=str)
 
 
 def _node(schema: OpenApi, level: str, path: str) -> Iterator[FieldError]:
-    """One schema that describes values, rather than only restricting them."""
+    """Yield the errors of a schema that declares a value's type, as opposed to only restricting
+    it.
+    """
     items, additional = schema.get("items"), schema.get("additionalProperties")
     if schema.get("type") == "array" and items is None:
         yield FieldError.required(f"{path}.items", "must be specified")
@@ -132,7 +136,9 @@ def _extensions(schema: OpenApi, path: str) -> Iterator[FieldError]:
 
 
 def _metadata(schema: OpenApi, level: str, path: str) -> Iterator[FieldError]:
-    """What every object has may be restricted in few ways."""
+    """Yield errors in a resource's kind, apiVersion and metadata schemas, which allow few
+    restrictions.
+    """
     if level is not ROOT and not schema.get("x-kubernetes-embedded-resource"):
         return
     properties = schema.get("properties") or {}
@@ -153,7 +159,9 @@ def _restricts_names(metadata: OpenApi) -> bool:
 
 
 def _without_int_or_string(schema: OpenApi) -> OpenApi:
-    """The one alternative of types that is structural: integer or string, alone or first."""
+    """Return the schema without `anyOf: [integer, string]`, the only union of types that is
+    structural.
+    """
     if schema.get("anyOf") == _INT_OR_STRING:
         return {**schema, "anyOf": []}
     all_of = schema.get("allOf")
@@ -163,7 +171,7 @@ def _without_int_or_string(schema: OpenApi) -> OpenApi:
 
 
 def junctors(schema: OpenApi, path: str) -> Iterator[tuple[OpenApi, str]]:
-    """The schemas that only restrict, each with its place."""
+    """Yield the subschemas under `anyOf`, `allOf`, `oneOf` and `not`, each with its path."""
     for word in ("anyOf", "allOf", "oneOf"):
         for index, one in enumerate(schema.get(word) or ()):
             yield one, f"{path}.{word}[{index}]"
@@ -183,7 +191,9 @@ def _junctors(schema: OpenApi, path: str) -> Iterator[FieldError]:
 
 
 def _restriction(schema: OpenApi, path: str) -> Iterator[FieldError]:
-    """A schema below `allOf`, `anyOf`, `oneOf` or `not`: it must not describe, only restrict."""
+    """Yield the errors of a schema under `allOf`, `anyOf`, `oneOf` or `not`, which may only
+    restrict.
+    """
     yield from _junctors(schema, path)
     if schema.get("items") is not None:
         yield from _restriction(schema["items"], f"{path}.items")
@@ -201,7 +211,9 @@ def _restriction(schema: OpenApi, path: str) -> Iterator[FieldError]:
 def _incomplete(
     restriction: OpenApi, schema: OpenApi | None, schema_path: str, path: str
 ) -> Iterator[FieldError]:
-    """Fields that are restricted, but described nowhere."""
+    """Yield errors for fields that `allOf` or a sibling restricts but the schema does not
+    declare.
+    """
     for one, where in junctors(restriction, path):
         yield from _undescribed(one, schema, schema_path, where)
 

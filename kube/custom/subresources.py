@@ -1,4 +1,4 @@
-"""`scale` of custom resources, whose replicas lie where the definition says; selectable fields."""
+"""The `scale` subresource and the selectable fields of custom resources."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
@@ -37,7 +37,7 @@ def scale_of(obj: Object, paths: Mapping[str, str]) -> Object:
 
 
 def set_replicas(obj: Object, paths: Mapping[str, str], replicas: int) -> Object:
-    """A copy of the object with this number of replicas. Raises ScaleError."""
+    """Return a copy of the object with its desired replicas set. Raises ScaleError."""
     *parents, last = _steps(paths["specReplicasPath"])
     result = part = dict(obj)
     for step in parents:
@@ -50,7 +50,7 @@ def set_replicas(obj: Object, paths: Mapping[str, str], replicas: int) -> Object
 
 
 def scale_violations(obj: Object, paths: Mapping[str, str], *, spec: bool) -> list[FieldError]:
-    """What keeps an object from being scaled. `spec` is false for updates of the status alone."""
+    """Return errors in the fields that `scale` reads. `spec` is false for status updates."""
     errors = []
     for name in ("specReplicasPath", "statusReplicasPath")[0 if spec else 1 :]:
         path = paths[name]
@@ -102,11 +102,11 @@ def _go(value: Any) -> str:
 
 
 def selectable_fields(fields: Iterable[Mapping[str, str]]) -> dict[str, tuple[str, ...]]:
-    """Field selector -> path, of a version's `selectableFields`: `Kind.selectable_fields`."""
+    """Map the name of each of a version's `selectableFields` to its path in the object."""
     names = [field["jsonPath"].removeprefix(".") for field in fields]
     return {name: tuple(name.split(".")) for name in names}
 
 
 def selectable_text(value: Any) -> str:
-    """What a field selector compares with; nothing is the empty text."""
+    """Return the string that a field selector compares a value with; empty for a missing value."""
     return "" if value is None else columns.text_of(value)

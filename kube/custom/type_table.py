@@ -1,7 +1,8 @@
-"""A custom resource's schema as named types, in the form of the built-in kinds' table.
+"""Converts a CRD schema to named types, in the format of the built-in kinds' type table.
 
-An inline object becomes a type named by its path: `com.example.stable.v1.CronTab.spec`. So the same
-code serves both: server-side apply, protobuf's absence, and warnings about fields.
+An inline object becomes a type named by its path: `com.example.stable.v1.CronTab.spec`. That way
+the same code serves built-in and custom kinds, for server-side apply, for the lack of a protobuf
+form, and for warnings about fields.
 """
 
 from collections.abc import Mapping
@@ -20,12 +21,14 @@ _KEPT: Final = (
 
 
 def type_name(group: str, version: str, kind: str) -> str:
-    """`com.example.stable.v1.CronTab` for stable.example.com/v1: as in the OpenAPI documents."""
+    """Return a kind's OpenAPI type name: `com.example.stable.v1.CronTab` for
+    stable.example.com/v1.
+    """
     return ".".join([*reversed(group.split(".")), version, kind])
 
 
 def types_of(group: str, version: str, kind: str, schema: OpenApi) -> dict[str, OpenApi]:
-    """Every type of one kind in one version by name; the kind's own is called by `type_name`."""
+    """Return all types of one version of a kind, by name. The root type is named by `type_name`."""
     types: dict[str, OpenApi] = {}
     name = type_name(group, version, kind)
     _add_type(types, name, _as_resource(schema))
@@ -35,7 +38,7 @@ def types_of(group: str, version: str, kind: str, schema: OpenApi) -> dict[str, 
 
 
 def _as_resource(schema: OpenApi) -> OpenApi:
-    """The schema with the three fields that every object has."""
+    """Return the schema with apiVersion, kind and metadata added."""
     own = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}}
     properties = {**(schema.get("properties") or {}), **own, "metadata": {"$ref": OBJECT_META}}
     return {**schema, "type": "object", "properties": properties}
@@ -77,7 +80,7 @@ def _field(types: dict[str, OpenApi], name: str, schema: OpenApi) -> OpenApi:
 
 
 def _below(parent: OpenApi, schema: OpenApi) -> OpenApi:
-    """Unknown fields may be applied at any depth below a schema that preserves them."""
+    """Return a child schema that preserves unknown fields if its parent does, as apply requires."""
     return {**schema, _PRESERVE: True} if parent.get(_PRESERVE) else schema
 
 

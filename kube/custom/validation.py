@@ -1,7 +1,7 @@
-"""Validates a custom resource by its schema, without its CEL rules, in upstream's order.
+"""Validates a custom resource against its schema, in upstream's order, excluding CEL rules.
 
-The rules of `x-kubernetes-validations` come after this, and only if `prevents_rules` finds nothing:
-a rule is written for objects whose fields have the right types.
+The rules of `x-kubernetes-validations` run afterward, and only if `prevents_rules` finds nothing,
+because rules are written for objects whose fields have the right types.
 """
 
 from collections.abc import Iterable
@@ -24,10 +24,11 @@ _PREVENTING = frozenset(
 
 
 def validate(node: Structural, obj: Object, old: Object | None = None) -> list[FieldError]:
-    """Errors of a new object, or of an update of `old`, whose unchanged parts may stay wrong.
+    """Return the errors of a new object, or of an update of `old`. Unchanged parts may stay
+    invalid.
 
-    Both are pruned and defaulted, and in the schema's version. Metadata of the object itself is
-    checked where that of every kind is.
+    Both objects must be pruned, defaulted and in the schema's version. The object's own metadata is
+    validated elsewhere, as for every kind.
     """
     errors = values.validate(node, obj, old)
     errors += embedded.violations(node, obj)
@@ -37,7 +38,9 @@ def validate(node: Structural, obj: Object, old: Object | None = None) -> list[F
 
 
 def validate_status(node: Structural, obj: Object, old: Object) -> list[FieldError]:
-    """Errors of an update of the subresource `status`, which looks at nothing else's values."""
+    """Return the errors of an update of the `status` subresource, which validates only status
+    values.
+    """
     errors: list[FieldError] = []
     status = node.child("status")
     if status is not None and "status" in obj:
@@ -48,7 +51,7 @@ def validate_status(node: Structural, obj: Object, old: Object) -> list[FieldErr
 
 
 def prevents_rules(errors: Iterable[FieldError]) -> FieldError | None:
-    """What to add to the errors where they keep CEL rules from being evaluated."""
+    """Return the error to add if `errors` keep the CEL rules from being evaluated, or else None."""
     if not any(error.reason in _PREVENTING for error in errors):
         return None
     text = "some validation rules were not checked because the object was invalid; "

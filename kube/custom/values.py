@@ -1,7 +1,8 @@
-"""Whether values keep to their schema, in upstream's paths, reasons and texts.
+"""Validates values against a CRD schema, with upstream's paths, reasons and messages.
 
-An update forgives what was wrong before: a value that has not changed cannot make it fail. So a
-schema may become stricter without locking up the objects that exist ("ratcheting").
+Validation ratchets: a value that an update leaves unchanged cannot make it fail. So a schema may
+become stricter without blocking updates of existing objects.
+
 Source: the Kubernetes page "Extend the Kubernetes API with CustomResourceDefinitions".
 """
 
@@ -15,9 +16,9 @@ from podling.kube.custom.structural import Structural
 from podling.kube.objects.field_errors import INVALID, NOT_SUPPORTED, FieldError
 
 _ABSENT: Final = object()
-"""There is no old value to compare with."""
+"""Marks that there is no old value to compare with."""
 _WEIGHTS: Final = {str: 5, int: 6, float: 6, bool: 4, list: 6, dict: 5, type(None): -1}
-"""How many of upstream's checks apply to a value, regardless of their result."""
+"""Number of upstream's checks that apply to a value of each type, whether or not they pass."""
 _PLAIN_WEIGHT: Final = 7
 _TYPE_META = ("apiVersion", "kind")
 
@@ -25,16 +26,18 @@ _Path = tuple[Any, str | int] | None
 
 
 class _Outcome:
-    """What a part of the schema made of a value."""
+    """The errors found while validating a value against one schema."""
 
     __slots__ = ("errors", "matches", "prefix")
 
     def __init__(self, prefix: str) -> None:
         self.errors: list[FieldError] = []
         self.matches = 0
-        """How many checks applied: of several alternatives that fail, the closest one is shown."""
+        """Number of checks that applied. Of several failed alternatives, the one with most is
+        reported.
+        """
         self.prefix = prefix
-        """The field that the validated value is itself, where it is not a whole object."""
+        """The path of the validated value, if it is not a whole object."""
 
     def merge(self, other: "_Outcome") -> None:
         self.matches += other.matches
@@ -46,7 +49,7 @@ class _Outcome:
             self.errors.append(error)
 
     def field(self, path: str) -> str:
-        """The field of a path below the validated value; upstream calls none `<nil>`."""
+        """Return the full field path of `path`. Upstream prints an empty one as `<nil>`."""
         if self.prefix and path:
             return f"{self.prefix}.{path}"
         return self.prefix or path or "<nil>"
@@ -56,14 +59,14 @@ class _Outcome:
         self.add(FieldError(self.field(path), INVALID, f"Invalid value: {shown}: {text}"))
 
     def unplaced(self, text: str) -> None:
-        """An error that upstream words with its place, but does not file under it."""
+        """Add an error whose path upstream puts in the message rather than in the error's field."""
         self.add(FieldError.invalid(self.prefix or "<nil>", "", text))
 
 
 def validate(node: Structural, value: Any, old: Any = None, field: str = "") -> list[FieldError]:
-    """Everything that is wrong with a value, less what an unchanged part of `old` had wrong.
+    """Return the errors of a value, except for those in parts that are unchanged from `old`.
 
-    `field` is where the value lies if it is not a whole object: `status`.
+    `field` is the value's path if it is not a whole object, such as `status`.
     """
     outcome = _Outcome(field)
     _check(node, value, _ABSENT, None, outcome)
@@ -107,7 +110,9 @@ def _check(node: Structural, value: Any, old: Any, path: _Path, outcome: _Outcom
 
 
 def _type_error(node: Structural, value: Any) -> tuple[str, str] | None:
-    """(expected, found) if a value has a type that the schema does not allow."""
+    """Return (expected type, found type) if the schema does not allow the value's type, or else
+    None.
+    """
     types, form = node.types, node.format
     if value is None:
         return (",".join(types), "null") if types and not node.nullable else None
@@ -129,7 +134,9 @@ _JSON_TYPES: Mapping[type, tuple[str, str]] = {
 
 
 def _check_string(node: Structural, value: str, path: _Path, outcome: _Outcome) -> None:
-    """Upstream reports the first of the limits and the pattern that fails, and the format."""
+    """Check a string. Like upstream, report the first failed length or pattern check, and the
+    format.
+    """
     rules, text = node.rules, ""
     longest, shortest = rules.get("maxLength"), rules.get("minLength")
     if longest is not None and len(value) > longest:
@@ -162,7 +169,9 @@ def _check_enum(choices: tuple[Any, ...], value: Any, path: _Path, outcome: _Out
 
 
 def _equals(choice: Any, value: Any) -> bool:
-    """Go converts a number to the choice's type before it compares: 1.7 passes for 1."""
+    """Whether a value equals an enum choice. Go converts to the choice's type, so 1.7 passes for
+    1.
+    """
     if type(choice) is int and type(value) is float:
         return choice == int(value)
     return choice == value and isinstance(choice, bool) == isinstance(value, bool)
@@ -223,7 +232,7 @@ def _check_size(rules: Mapping[str, Any], size: int, text: str, outcome: _Outcom
 
 
 def _check_part(node: Structural, value: Any, old: Any, path: _Path, outcome: _Outcome) -> None:
-    """Check a field or item; what has not changed may stay wrong."""
+    """Check a field or item, and discard its errors if it is unchanged."""
     before = len(outcome.errors)
     _check(node, value, old, path, outcome)
     if len(outcome.errors) > before and old is not _ABSENT and _same(value, old):
@@ -231,7 +240,7 @@ def _check_part(node: Structural, value: Any, old: Any, path: _Path, outcome: _O
 
 
 def _counterpart(node: Structural, item: Any, old: Any) -> Any:
-    """The old item with the same keys. Items of other lists than `map` have no identity."""
+    """Return the old list item with the same keys. Only items of `map` lists can be correlated."""
     if node.list_type != "map" or type(old) is not list or type(item) is not dict:
         return _ABSENT
     keys = [item.get(key) for key in node.list_map_keys]
@@ -244,7 +253,9 @@ def _counterpart(node: Structural, item: Any, old: Any) -> Any:
 
 
 def _check_junctors(node: Structural, value: Any, path: _Path, outcome: _Outcome) -> None:
-    """What has not changed may stay wrong as a whole only: no parts are forgiven in here."""
+    """Check `allOf`, `anyOf`, `oneOf` and `not`. Ratcheting applies to the whole value, not its
+    parts.
+    """
 
     def of(alternative: Structural) -> _Outcome:
         result = _Outcome(outcome.prefix)

@@ -1,4 +1,4 @@
-"""What a version of a definition may have beside its schema: columns, subresources, selectors."""
+"""Validates a CRD version's printer columns, subresources, selectable fields and deprecation."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
@@ -16,7 +16,7 @@ _COLUMN_FORMATS: Final = (
 
 
 def column_violations(column: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """One of `additionalPrinterColumns`."""
+    """Yield the errors of one entry of `additionalPrinterColumns`."""
     if not column.get("name"):
         yield FieldError.required(f"{path}.name")
     kind, form = column.get("type"), column.get("format")
@@ -31,7 +31,9 @@ def column_violations(column: Mapping[str, Any], path: str) -> Iterator[FieldErr
 
 
 def subresource_violations(subresources: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """The paths of `scale`: replicas wanted are in the spec, those there are in the status."""
+    """Yield errors in the paths of `scale`: desired replicas must be in spec, actual ones in
+    status.
+    """
     scale = subresources.get("scale")
     if scale is None:
         return
@@ -61,7 +63,9 @@ def _json_path(text: str | None, path: str) -> Iterator[FieldError]:
 def selectable_field_violations(
     fields: Sequence[Mapping[str, Any]], schema: OpenApi | None, path: str
 ) -> Iterator[FieldError]:
-    """Field selectors need plain values that the schema knows, and few of them."""
+    """Yield errors in `selectableFields`, which must be few and name scalar fields of the
+    schema.
+    """
     if fields and schema is None:
         text = "may only be set when `version.schema.openAPIV3Schema` is not included"
         yield FieldError.invalid(path, "", text)
@@ -91,7 +95,7 @@ def selectable_field_violations(
 
 
 def deprecation_violations(version: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """The text that clients of a deprecated version are warned with."""
+    """Yield errors in `deprecationWarning`, the warning sent to clients of a deprecated version."""
     warning, where = version.get("deprecationWarning"), f"{path}.deprecationWarning"
     if warning is None:
         return

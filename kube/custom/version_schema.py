@@ -1,7 +1,7 @@
-"""One version of a definition, as the server uses it: compiled when an object of it first comes.
+"""The schema of one CRD version as the server uses it, compiled on first use.
 
-Most clusters have many more definitions than are used. Until then one is kept as compressed JSON,
-which takes a hundredth of the memory of the same as Python's objects.
+Most clusters have many more CRDs than they use. Until then, a CRD is kept as compressed JSON, which
+takes a hundredth of the memory of the Python objects.
 """
 
 import zlib
@@ -22,7 +22,7 @@ from podling.kube.schema_table import Type
 
 
 class DefinitionText:
-    """A definition that is read when it is needed."""
+    """A CRD kept as compressed JSON, and decoded on demand."""
 
     def __init__(self, crd: Object) -> None:
         self._text = zlib.compress(orjson.dumps({"spec": crd["spec"]}), level=1)
@@ -32,12 +32,12 @@ class DefinitionText:
         return crd
 
     def load_version(self, name: str) -> Object:
-        """One of `spec.versions`."""
+        """Decode and return the entry of `spec.versions` with this name."""
         return next(each for each in definition.versions(self.load()) if each["name"] == name)
 
 
 class VersionSchema:
-    """The schema of one version, in the forms that it is needed in."""
+    """The schema of one CRD version, in the forms needed for validation and server-side apply."""
 
     def __init__(self, group: str, kind: str, version: str, text: DefinitionText) -> None:
         self.type_name = type_table.type_name(group, version, kind)
@@ -65,9 +65,9 @@ class VersionSchema:
         return schema_table.finder(type_table.types_of(*self._names, self._openapi))
 
     def check(self, obj: Object, *, keep_empty: bool = False, keep_nulls: bool = False) -> Findings:
-        """Bring a new state, in place, into the form that is stored: without unknown fields.
+        """Prune unknown fields from an incoming object in place, and check its metadata.
 
-        Values of the wrong type are found by the validation, but for those of the metadata.
+        Values of the wrong type outside the metadata are left for validation to find.
         """
         try:
             findings = Findings(unknown=pruning.prune(self.node, obj, keep_nulls=keep_nulls))
@@ -84,6 +84,6 @@ class VersionSchema:
         return findings
 
     def restore(self, obj: Object) -> None:
-        """Bring a stored object, in place, up to a schema that may have changed since."""
+        """Prune and default a stored object in place, because the schema may have changed since."""
         pruning.prune(self.node, obj)
         pruning.default(self.node, obj)

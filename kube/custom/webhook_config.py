@@ -1,4 +1,4 @@
-"""How the server reaches a webhook: a URL, or a Service with a path, and whom to trust there."""
+"""Validates a webhook's `clientConfig`: its URL or Service, and its CA bundle."""
 
 import binascii
 from collections.abc import Iterator, Mapping
@@ -14,7 +14,7 @@ _FORM = "; desired format: https://host[/path]"
 
 
 def violations(client: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """Errors of a `clientConfig`. Its certificates are another matter: see `ca_bundle_error`."""
+    """Yield the errors of a `clientConfig`. Its CA bundle is checked by `ca_bundle_error`."""
     url, service = client.get("url"), client.get("service")
     if (url is None) == (service is None):
         yield FieldError.required(path, "exactly one of url or service is required")
@@ -25,7 +25,7 @@ def violations(client: Mapping[str, Any], path: str) -> Iterator[FieldError]:
 
 
 def url_violations(url: str, path: str) -> Iterator[FieldError]:
-    """Only plain https URLs are called."""
+    """Yield the errors of a webhook URL, which must be a plain https URL."""
     try:
         parts = urlsplit(url)
         host = parts.netloc.rpartition("@")[2]
@@ -47,7 +47,7 @@ def url_violations(url: str, path: str) -> Iterator[FieldError]:
 
 
 def service_violations(service: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """A Service in the cluster, its port and the path to request."""
+    """Yield the errors of a webhook's Service reference, including its port and path."""
     for name in ("name", "namespace"):
         if not service.get(name):
             yield FieldError.required(f"{path}.{name}")
@@ -69,7 +69,7 @@ def service_violations(service: Mapping[str, Any], path: str) -> Iterator[FieldE
 
 
 def ca_bundle_error(bundle: str) -> str:
-    """Why a base64 text holds no certificates, or empty."""
+    """Return why a base64 CA bundle holds no certificates; empty if it is valid."""
     try:
         certificates = binascii.a2b_base64(bundle)
         x509.load_pem_x509_certificates(certificates)

@@ -1,1 +1,1 @@
-"""Objects as bytes and back, with an API server's strictness. Pure."""
+"""Strict, bounded encoders and decoders for JSON, YAML, protobuf and watch events. Pure."""

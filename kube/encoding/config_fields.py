@@ -1,4 +1,4 @@
-"""Checks what `config_files` has read against a type, and names the key that is wrong."""
+"""Checks a value read by `config_files` against a type, and names the key that is wrong."""
 
 import re
 from typing import Any, TypeVar
@@ -21,7 +21,9 @@ _WORDS = {
 
 
 def convert(value: Any, type_: type[T], key: str = "") -> T:
-    """`value`, which lies at `key`, as a `type_`; a null field is absent. Raises FileError."""
+    """Convert `value`, found at `key`, to `type_`. A null field counts as absent. Raises
+    FileError.
+    """
     try:
         return msgspec.convert(_without_nulls(value), type_)
     except msgspec.ValidationError as error:

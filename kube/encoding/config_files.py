@@ -1,9 +1,9 @@
-"""The one reader of the files that people write: YAML, JSON, and plain text.
+"""The one reader of files that people write by hand: YAML, JSON and plain text.
 
 A file gives the same result however an editor saved it: in UTF-8 or UTF-16, with or without a byte
-order mark, with any line endings, as JSON indented by tabs, or with a `---` at its end. The rest is
-refused with the line and the cause, but without the line's text, which may hold a secret. Callers
-add the name of the file.
+order mark, with any line endings, as JSON indented by tabs, or with a `---` at its end. Anything
+else is refused with the line number and the cause, but without the line's text, which may hold a
+secret. Callers add the name of the file.
 """
 
 import json
@@ -20,11 +20,11 @@ _INTEGER = re.compile(r"[-+]?(0x[0-9a-fA-F_]+|0b[01_]+|[0-9][0-9_]*)")
 
 
 class FileError(ValueError):
-    """The content cannot be used; the text says where and why."""
+    """A file's content is invalid. The message says where and why."""
 
 
 def decode(content: bytes) -> str:
-    """The text, with `\\n` for line endings. Raises FileError."""
+    """Decode a file to text with normalized line endings. Raises FileError."""
     encoding = json.detect_encoding(content)  # by the byte order mark, or else by the zero bytes
     try:
         text = content.decode(encoding)
@@ -38,10 +38,10 @@ def decode(content: bytes) -> str:
 def parse(
     content: bytes | str, resolve: Resolve = strict_yaml.resolve, *, unique: bool = False
 ) -> Any:
-    """The value of a YAML or JSON file; None if it is empty. Raises FileError.
+    """Parse a YAML or JSON file; an empty one gives None. Raises FileError.
 
-    By default unquoted scalars mean what they mean to Kubernetes. Of two equal keys the last one
-    counts, as it does for kubectl, unless keys must be `unique`.
+    By default, unquoted scalars mean what they mean to Kubernetes. Of duplicate keys the last one
+    wins, as in kubectl, unless `unique` makes them an error.
     """
     text = decode(content if isinstance(content, bytes) else content.encode(errors="replace"))
     # JSON is almost YAML, but only its own parser takes tabs and escaped surrogate pairs.
@@ -62,17 +62,17 @@ def parse(
 
 
 def as_typed(text: str) -> str:
-    """A `Resolve` for files that hold only words: `0755`, `3.10` and `off` stay as they are."""
+    """A `Resolve` that keeps every scalar a string, so `0755`, `3.10` and `off` stay as typed."""
     return text
 
 
 def as_text(text: str) -> str | None:
-    """A `Resolve` like `as_typed`, but a key may be null."""
+    """A `Resolve` like `as_typed`, except that null becomes None."""
     return None if strict_yaml.resolve(text) is None else text
 
 
 def without_numbers(text: str) -> str | bool | None:
-    """A `Resolve` for files that hold text and booleans; `y` and `n` are text."""
+    """A `Resolve` for files with only strings and booleans. `y` and `n` are strings."""
     value = strict_yaml.resolve(text)
     return value if value is None or (isinstance(value, bool) and len(text) > 1) else text
 

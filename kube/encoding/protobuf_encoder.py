@@ -1,8 +1,8 @@
-"""Writing objects as Kubernetes' protobuf: what `kube.protobuf` reads, from the same table.
+"""Encodes objects as Kubernetes protobuf, using the same table that `kube.protobuf` decodes with.
 
-An object becomes an envelope: `k8s\\0` and a `runtime.Unknown` of its apiVersion, its kind and its
-own message. A watch is a row of messages, each behind its length in four bytes, big-endian: a
-`WatchEvent` without an envelope, whose object has one.
+An object becomes an envelope: `k8s\\0` and a `runtime.Unknown` with its apiVersion, its kind and
+its own message. A watch is a sequence of messages, each prefixed by its length as four big-endian
+bytes. Each is a `WatchEvent` without an envelope, whose object has one.
 
 Source: the protobuf encoding guide, and apimachinery's `runtime/serializer/protobuf`.
 """
@@ -34,19 +34,19 @@ _META: Final = "k8s.io.apimachinery.pkg.apis.meta.v1"
 _EXTENSIONS: Final = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1"
 
 _Write = Callable[[Any], bytes]
-"""A value of JSON -> what stands behind its tag."""
+"""Encodes a JSON value as the bytes that follow its field's tag."""
 
 
 class _Step(NamedTuple):
-    """How one field is written."""
+    """The instructions for encoding one field."""
 
     tag: bytes
     name: str
-    """In JSON; empty for a message whose fields stand in the parent's object."""
+    """The JSON name; empty for a message whose fields are inlined in the parent object."""
     shape: str
     """`one`, `list` or `map`."""
     write: _Write
-    """One value, one item, or one value of a map."""
+    """Encodes the value, one list item, or one map value."""
 
 
 class NoMessage(ValueError):
@@ -54,12 +54,12 @@ class NoMessage(ValueError):
 
 
 def has_message(api_version: str, kind: str) -> bool:
-    """Whether objects of the kind can be written."""
+    """Whether objects of the kind can be encoded as protobuf."""
     return protobuf_table.message_of(api_version, kind) is not None
 
 
 def encode(obj: Object) -> bytes:
-    """The envelope of an object, which is valid. Raises NoMessage."""
+    """Encode a valid object in a protobuf envelope. Raises NoMessage."""
     api_version, kind = obj.get("apiVersion", ""), obj.get("kind", "")
     message = protobuf_table.message_of(api_version, kind)
     if message is None:
@@ -70,13 +70,13 @@ def encode(obj: Object) -> bytes:
 
 
 def encode_event(type_: str, obj: Object) -> bytes:
-    """One event of a watch, with its length before it. Raises NoMessage."""
+    """Encode one watch event, prefixed by its length. Raises NoMessage."""
     event = bytes_field(1, type_.encode()) + bytes_field(2, bytes_field(1, encode(obj)))
     return struct.pack(">I", len(event)) + event
 
 
 def _message(obj: Object, name: str) -> bytes:
-    """The fields that are there; Go reads a missing one as its zero value."""
+    """Encode the fields that are present. Go reads a missing one as its zero value."""
     return b"".join(_fields(obj, name))
 
 
@@ -139,7 +139,9 @@ _SCALARS: Final[dict[str, tuple[int, _Write]]] = {
 
 
 def _time(text: str | None) -> bytes:
-    """Seconds, and nanoseconds that are whole microseconds. Go's zero time, null, has none."""
+    """Encode a time as seconds and nanoseconds, to the microsecond. Null, Go's zero time, is
+    empty.
+    """
     if text is None:
         return b""
     seconds, micros = divmod(round(timestamps.parse_time(text) * 1_000_000), 1_000_000)

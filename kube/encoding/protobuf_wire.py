@@ -1,4 +1,4 @@
-"""What protobuf messages are made of: tags, numbers, and bytes behind their length."""
+"""Primitives of the protobuf wire format: tags, varints and length-delimited values."""
 
 from typing import Final
 
@@ -8,7 +8,9 @@ LENGTH: Final = 2
 
 
 def varint(value: int) -> bytes:
-    """Seven bits a byte, least first; a negative number is one of 64 bits."""
+    """Encode a varint: seven bits per byte, least significant first. Negative numbers take 64
+    bits.
+    """
     if 0 <= value < 128:
         return bytes((value,))
     value &= 0xFFFF_FFFF_FFFF_FFFF
@@ -25,15 +27,15 @@ def tag(number: int, wire_type: int) -> bytes:
 
 
 def delimited(data: bytes) -> bytes:
-    """Text, bytes or a message, behind its length."""
+    """Prefix a string, bytes or a message with its length."""
     return varint(len(data)) + data
 
 
 def bytes_field(number: int, data: bytes) -> bytes:
-    """A whole field of text, bytes or a message."""
+    """Encode a string, bytes or message field, including its tag."""
     return tag(number, LENGTH) + delimited(data)
 
 
 def number_field(number: int, value: int) -> bytes:
-    """A whole field of an integer or a truth value."""
+    """Encode an integer or boolean field, including its tag."""
     return tag(number, VARINT) + varint(value)

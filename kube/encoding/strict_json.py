@@ -1,10 +1,10 @@
-"""Reading JSON bodies: fast, bounded, and with an eye for keys that occur twice.
+"""Parses JSON request bodies quickly, within limits, and detects duplicate keys.
 
-A list of a million empty lists fits into 3 MB, and keeps a parser busy for half a second. So the
-values are counted before anything is made of them.
+A list of a million empty lists fits into 3 MB and keeps a parser busy for half a second, so the
+values are counted before parsing.
 
-A JSON parser keeps the last of several equal keys and says nothing. `fieldValidation=Strict` has to
-name them, so the bodies of such requests are read a second time, by a parser that sees each pair.
+A JSON parser silently keeps the last of several equal keys. `fieldValidation=Strict` must report
+them, so the bodies of such requests are parsed a second time, by a parser that sees each pair.
 """
 
 import contextlib
@@ -14,23 +14,23 @@ from typing import Any
 import orjson
 
 MAX_DEPTH = 200
-"""Nesting. What is read here has to be written again, and orjson writes 254 levels."""
+"""Deepest nesting allowed. Parsed values must be encoded again, and orjson writes 254 levels."""
 MAX_VALUES = 130_000
-"""Of any type, at any depth."""
+"""Most values allowed in a body, counting every type and every depth."""
 MAX_DUPLICATES = 100
-"""Keys that are named."""
+"""Most duplicate keys that are reported."""
 
 
 class JsonError(ValueError):
-    """Not JSON, or nested too deeply."""
+    """The body is not valid JSON, or exceeds the limits on nesting or values."""
 
 
 class _Pairs(list[tuple[str, Any]]):
-    """A JSON object before its equal keys have fallen together."""
+    """A JSON object as a list of key-value pairs, which preserves duplicate keys."""
 
 
 def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]:
-    """The value, and for each key that occurs more than once in its object, upstream's text.
+    """Parse JSON, and return the value and upstream's message for each duplicate key.
 
     Raises JsonError.
     """
@@ -49,12 +49,12 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
 
 
 def weigh(body: bytes) -> int:
-    """How many values there are at most in JSON: text may hold commas and brackets, too."""
+    """Return an upper bound on the number of values in JSON, by counting commas and brackets."""
     return len(body) - len(body.translate(None, b",{["))
 
 
 def has_more_values(body: bytes, most: int = MAX_VALUES) -> bool:
-    """Whether JSON has more than `most` values. It is not parsed for that."""
+    """Whether JSON has more than `most` values, determined without parsing it."""
     if len(body) <= most or weigh(body) <= most:
         return False
     plain = body.replace(b"\\\\", b"").replace(b'\\"', b"")
@@ -81,7 +81,9 @@ def is_too_deep(value: Any) -> bool:
 
 
 def equal(left: Any, right: Any) -> bool:
-    """JSON's equality: 1 is 1.0, but unlike in Python it is not true."""
+    """Whether two values are equal as JSON: 1 equals 1.0, but unlike in Python it does not equal
+    true.
+    """
     if left != right:
         return False
     # Equal values nearly always have equal texts, which is found without walking them.
@@ -93,7 +95,7 @@ def equal(left: Any, right: Any) -> bool:
 
 
 def _have_same_booleans(left: Any, right: Any) -> bool:
-    """Of two values that Python takes for equal."""
+    """Whether two values that Python considers equal have booleans in the same places."""
     if isinstance(left, dict):
         return all(_have_same_booleans(value, right[name]) for name, value in left.items())
     if isinstance(left, list):
@@ -122,6 +124,8 @@ def _walk(value: Any, path: str, found: dict[str, None]) -> None:
 
 
 def strict_error(unknown: list[str], duplicates: list[str]) -> str:
-    """Upstream's text for a body that strict validation refuses; `duplicates` as `loads` gives."""
+    """Return upstream's strict decoding error. `duplicates` are the messages that `loads`
+    returned.
+    """
     texts = [*(f'unknown field "{path}"' for path in unknown), *duplicates]
     return f"strict decoding error: {', '.join(texts)}"

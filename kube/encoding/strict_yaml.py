@@ -1,13 +1,13 @@
-"""Reading YAML bodies into what JSON can say, as sigs.k8s.io/yaml does for kube-apiserver.
+"""Parses YAML request bodies into JSON values, as sigs.k8s.io/yaml does for kube-apiserver.
 
-That is YAML 1.1 as Go's yaml.v2 knows it: `yes`, `on` and `y` are true, `017` and `0o17` are 15,
-`3.0` is 3; dates and sexagesimal numbers stay text. Keys become text (`1: a` is `"1": "a"`), but
-null, lists and maps cannot be keys. Of equal keys the last one counts. Empty documents, such as the
-one after a final `---`, are skipped.
+The dialect is YAML 1.1 as in Go's yaml.v2: `yes`, `on` and `y` are true, `017` and `0o17` are 15,
+`3.0` is 3, and dates and sexagesimal numbers stay strings. Keys become strings (`1: a` is `"1":
+"a"`), but null, lists and maps cannot be keys. Of duplicate keys the last one wins. Empty
+documents, such as the one after a final `---`, are skipped.
 
-The parser's events are counted as they come, so that a body costs no more than its limits allow,
-whatever is in it: an alias costs as much as its target. The body is passed on in small
-pieces by Python code, which lets other threads have the interpreter in between.
+The parser's events are counted as they arrive, so that no body can cost more than the limits allow;
+an alias costs as much as its target. Python code feeds the body to the parser in small chunks,
+which lets other threads run in between.
 """
 
 import base64
@@ -24,7 +24,7 @@ import yaml
 from podling.kube.encoding.strict_json import MAX_DEPTH, MAX_DUPLICATES, MAX_VALUES
 
 MAX_TEXT = 3 << 20
-"""Characters of all values together, each alias counted as its target."""
+"""Most characters allowed in all values together, with each alias counted as its target."""
 _PIECE = 16 << 10
 _CORE = "tag:yaml.org,2002:"
 _MERGE = object()
@@ -50,21 +50,21 @@ _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?", re.A
 
 
 class YamlError(ValueError):
-    """Not YAML, not expressible in JSON, or beyond the limits."""
+    """The body is not valid YAML, cannot be expressed in JSON, or exceeds the limits."""
 
     def __init__(self, message: str, brief: str = "") -> None:
         super().__init__(message)
         self.brief = brief or message
-        """The line and the cause, on one line."""
+        """A one-line form of the message, with the line number and the cause."""
 
 
 def loads(
     body: bytes, scalar: Callable[[str], Any] | None = None, *, merges_override: bool = False
 ) -> tuple[Any, list[str]]:
-    """The value, and for each key that was in its map before, yaml.v2's text about it.
+    """Parse YAML, and return the value and yaml.v2's message for each duplicate key.
 
-    `scalar` takes the place of `resolve`. With `merges_override`, a key that replaces one from a
-    merge (`<<`) is no duplicate. Raises YamlError.
+    `scalar` replaces `resolve`. With `merges_override`, a key that replaces one from a merge (`<<`)
+    is not a duplicate. Raises YamlError.
     """
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(_Source(body))
     try:
@@ -81,7 +81,7 @@ def loads(
 
 
 class _Source:
-    """A stream for the parser."""
+    """A file-like object that feeds the body to the parser in small chunks."""
 
     def __init__(self, body: bytes) -> None:
         self._body = body
@@ -94,7 +94,7 @@ class _Source:
 
 
 def _line(event: Any) -> int:
-    """Where it begins, counted from 0."""
+    """Return the zero-based line on which a parser event begins."""
     line: int = event.start_mark.line
     return line
 
@@ -128,7 +128,7 @@ class _Map:
         self._key: Any = None
 
     def add(self, value: Any) -> str | None:
-        """Take a key or its value; returns the key of a value if it was there before."""
+        """Add the next key or value. After a value, return its key if that is a duplicate."""
         self.wants_key = not self.wants_key
         if not self.wants_key:
             self._key = value if value is _MERGE else key_text(value)
@@ -154,21 +154,21 @@ class _Map:
 
 
 class _Document:
-    """Builds the value of one document out of events."""
+    """Builds the value of one YAML document from the parser's events."""
 
     def __init__(self, scalar: Callable[[str], Any], merges_override: bool) -> None:
         self._resolve = scalar
         self._merges_override = merges_override
         self._open: list[_List | _Map] = []
         self._anchors: dict[str, tuple[Any, tuple[int, int]]] = {}
-        """The target of an alias, and its cost: values and characters."""
+        """Each anchor's value, and its cost as (values, characters)."""
         self._duplicates: list[str] = []
         self._values = 0
         self._text = 0
         self._shares = False
 
     def read(self, loader: Any) -> tuple[Any, list[str]]:
-        """Take the events of a parser."""
+        """Consume the parser's events, and return the value and the duplicate key messages."""
         root: Any = None
         complete = False
         while (event := loader.get_event()) is not None:
@@ -198,7 +198,9 @@ class _Document:
         return root, self._duplicates
 
     def _place(self, value: Any, line: int) -> Any:
-        """Put a value where it belongs; the last one to be placed is the whole document."""
+        """Add a value to the innermost open list or map. The last value placed is the whole
+        document.
+        """
         if not self._wants_key and type(value) is float:
             value = _json_number(value)
         key = self._open[-1].add(value) if self._open else None
@@ -223,7 +225,7 @@ class _Document:
         self._spend(1, 0)
 
     def _end(self) -> tuple[Any, int]:
-        """A list or map that is complete, and the line where it began."""
+        """Close the innermost list or map, and return it with the line where it began."""
         closed = self._open.pop()
         if closed.anchor is not None:
             values, text = closed.before
@@ -263,7 +265,7 @@ class _Document:
 
 
 def resolve(text: str) -> Any:
-    """What an untagged, unquoted scalar means: None, a truth value, a number or text."""
+    """Return the value of an untagged, unquoted scalar: None, a boolean, a number or a string."""
     if text in _WORDS:
         return _WORDS[text]
     if text[0] not in "+-.0123456789":
@@ -281,14 +283,14 @@ def resolve(text: str) -> Any:
 
 
 def _json_number(value: float) -> int | float:
-    """As Go writes it: without a fraction it is an integer."""
+    """Convert a float as Go writes it to JSON: one without a fraction becomes an integer."""
     if not math.isfinite(value):
         raise YamlError(f"unsupported value: {value}")
     return int(value) if value.is_integer() and abs(value) < 1 << 63 else value
 
 
 def _tagged(tag: str, text: str) -> Any:
-    """A scalar whose type is written before it, as in `!!str 1`."""
+    """Return the value of a scalar with an explicit type tag, as in `!!str 1`."""
     kind = tag.removeprefix(_CORE)
     if kind == "binary":
         try:
@@ -309,7 +311,7 @@ _TAGS: dict[str, tuple[type, ...]] = {
 
 
 def key_text(value: Any) -> str:
-    """The key that JSON has instead. Raises YamlError."""
+    """Convert a YAML map key to the string that JSON uses. Raises YamlError."""
     match value:
         case str():
             return value
@@ -323,7 +325,7 @@ def key_text(value: Any) -> str:
 
 
 def _short(value: float) -> str:
-    """The fewest digits that identify a 32-bit float, as Go's 'g' writes them."""
+    """Format a number with the fewest digits that identify it as a 32-bit float, like Go's 'g'."""
     if math.isnan(value):
         return ".nan"
     if abs(value) > _FLOAT32_MAX:
@@ -344,4 +346,4 @@ def _single(value: float) -> float:
 
 
 _FLOAT32_MAX = 3.4028235677973366e38
-"""What is larger is infinite once it is rounded to 32 bits."""
+"""Anything larger becomes infinite when rounded to 32 bits."""

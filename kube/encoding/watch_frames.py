@@ -1,4 +1,4 @@
-"""Watch events as lines of JSON, both ways, without I/O.
+"""Encodes and decodes watch events as lines of JSON, without I/O.
 
 A watch is answered with one document a line (Kubernetes API concepts, "Efficient detection of
 changes"):
@@ -25,33 +25,33 @@ ERROR: Final = "ERROR"
 TYPES: Final = frozenset({ADDED, MODIFIED, DELETED, BOOKMARK, ERROR})
 
 MAX_FRAME: Final = 16 << 20
-"""Bytes. An object is at most 3 MiB on its way in, so a longer line is not a watch event."""
+"""Longest watch event in bytes. A written object is at most 3 MiB, so a longer line is invalid."""
 
 _HEAD: Final = b'{"type":"'
 _MIDDLE: Final = b'","object":'
 
 
 class WatchEvent(NamedTuple):
-    """One change, one bookmark, or one error."""
+    """One event of a watch: a change, a bookmark or an error."""
 
     type: str
     object: Object
-    """Decoded: the new state, or for DELETED the last one with the revision of the deletion."""
+    """The decoded new state. For DELETED, the last state with the revision of the deletion."""
     encoded: bytes
-    """The same object in JSON."""
+    """The same object as JSON bytes."""
 
 
 class FrameError(ValueError):
-    """These bytes are not watch events."""
+    """The bytes are not a valid stream of watch events."""
 
 
 def encode(type_: str, encoded_object: bytes) -> bytes:
-    """The watch event with `encoded_object` (JSON), as a line with its end."""
+    """Return the watch event for a JSON-encoded object, as one line including its newline."""
     return b'{"type":"%s","object":%s}\n' % (type_.encode(), encoded_object)
 
 
 class FrameDecoder:
-    """Takes pieces of a watch's body, cut anywhere, and gives the events that are complete."""
+    """Decodes watch events from the chunks of a response body, which may be split anywhere."""
 
     def __init__(self) -> None:
         self._partial = bytearray()
@@ -83,7 +83,9 @@ def _decode(line: bytes) -> WatchEvent:
 
 
 def _decode_usual(line: bytes) -> WatchEvent | None:
-    """The layout that API servers write; None for any other, however valid."""
+    """Decode an event in the exact layout that API servers write; return None for any other
+    layout.
+    """
     middle = line.find(_MIDDLE, len(_HEAD), len(_HEAD) + 24)
     if middle < 0 or not line.startswith(_HEAD):
         return None

@@ -1,7 +1,7 @@
-"""Writing JSON's values as YAML that every reader takes for the same, as sigs.k8s.io/yaml does.
+"""Writes JSON values as YAML that every reader parses the same way, as sigs.k8s.io/yaml does.
 
-Keys are sorted, lists stand under their key without indentation, long text is not folded and text
-of several lines is a block. What some version of YAML reads as a number, a truth value or a time is
+Keys are sorted, lists are not indented under their key, long strings are not folded, and multi-line
+strings are blocks. A string that any version of YAML would read as a number, a boolean or a time is
 quoted.
 """
 
@@ -13,18 +13,18 @@ from podling.kube.encoding import strict_yaml
 
 _STRING: Final = "tag:yaml.org,2002:str"
 _UNFOLDED: Final = 1 << 30
-"""Characters of a line."""
+"""A line width so large that nothing is ever folded."""
 
 
 class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
-    """Writes no anchors: an object's JSON has no shared parts."""
+    """A YAML dumper that writes no anchors, because an object's JSON has no shared parts."""
 
     def ignore_aliases(self, data: Any) -> bool:
         return True
 
 
 def dumps(value: Any) -> bytes:
-    """One document without its markers."""
+    """Return the value as one YAML document, without `---` or `...` markers."""
     written: bytes = yaml.dump(
         value, Dumper=_Dumper, encoding="utf-8", allow_unicode=True, width=_UNFOLDED
     )

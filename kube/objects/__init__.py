@@ -1,4 +1,5 @@
-"""What objects and errors consist of: metadata, conditions, quantities, selectors.
+"""Helpers for Kubernetes objects and errors: metadata, conditions, quantities, selectors.
 
-Pure. The test to apply: could it be written on paper, with one object as its input?
+Everything here is pure. A function belongs here if it could be worked out on paper, with one object
+as its input.
 """

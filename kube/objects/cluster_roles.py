@@ -11,7 +11,7 @@ from podling.kube.objects.meta import Object
 
 
 def aggregated_rules(role: Object, cluster_roles: Iterable[Object]) -> list[Object] | None:
-    """The rules that `role` is to have: those of the ClusterRoles that its selectors choose.
+    """Return the rules of an aggregated `role`, collected from the ClusterRoles that it selects.
 
     None if it is not aggregated. Raises label_selectors.SelectorError.
     """

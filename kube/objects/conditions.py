@@ -1,7 +1,8 @@
-"""Status conditions: find one, set one.
+"""Finds and sets status conditions.
 
-`lastTransitionTime` is when `status` last changed, not when the condition was last written; setting
-what is already so changes nothing, so that a controller's no-op stays a no-op.
+`lastTransitionTime` is when `status` last changed, not when the condition was last written. Setting
+a condition to its current value changes nothing, so that a controller's no-op stays a no-op.
+
 Source: the Kubernetes API conventions, "Typical status properties".
 """
 
@@ -35,7 +36,7 @@ def of(obj: Mapping[str, Any], type: str) -> Mapping[str, Any] | None:  # noqa: 
 
 
 def status_of(obj: Mapping[str, Any], type: str) -> str:  # noqa: A002
-    """True, False or Unknown; Unknown as well where the object says nothing of it."""
+    """Return the status of a condition: True, False or Unknown. A missing condition is Unknown."""
     condition = of(obj, type)
     return UNKNOWN if condition is None else str(condition.get("status"))
 
@@ -49,10 +50,10 @@ def set_condition(
     now: float = 0.0,
     extra: Mapping[str, Any] | None = None,
 ) -> list[Object]:
-    """A new list in which the condition of that type says so; the others keep their places.
+    """Return a new list of conditions with this one set, and the others in their places.
 
-    `now` is in seconds since 1970. `extra` holds what some kinds add, such as `lastUpdateTime` or
-    `observedGeneration`. Empty `reason` and `message` are left out.
+    `now` is Unix time. `extra` holds fields that some kinds add, such as `lastUpdateTime` or
+    `observedGeneration`. An empty `reason` or `message` is left out.
     """
     result = list(conditions or ())
     place = next((i for i, one in enumerate(result) if one.get("type") == type), len(result))

@@ -1,9 +1,9 @@
-"""Schedules of CronJobs: `*/5 8-18 * * mon-fri`, `@daily`, `@every 1h30m`.
+"""Parses CronJob schedules, such as `*/5 8-18 * * mon-fri`, `@daily` and `@every 1h30m`.
 
     cron.parse("0 3 * * sun")  ->  Schedule(minutes={0}, hours={3}, …)
 
-The same texts are accepted and refused, and in the same words, as by the parser that upstream's
-API server and controller use (robfig/cron, its standard form of five fields).
+It accepts and refuses the same schedules, with the same messages, as upstream's parser (robfig/cron
+in its standard five-field form).
 """
 
 import itertools
@@ -45,34 +45,36 @@ _SECONDS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1
 
 
 YEARS = 5
-"""How far ahead a start is looked for: 30 February never comes."""
+"""Years to search for the next start, because a date such as February 30 never comes."""
 
 
 class CronError(ValueError):
-    """Not a schedule."""
+    """The string is not a valid cron schedule."""
 
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """When a job starts: at every minute that all five sets contain, or at an even interval."""
+    """A parsed cron schedule: every minute that matches all five sets, or a fixed interval."""
 
     minutes: frozenset[int] = frozenset()
     hours: frozenset[int] = frozenset()
     days: frozenset[int] = frozenset()
-    """Of the month, from 1."""
+    """Days of the month, from 1."""
     months: frozenset[int] = frozenset()
     weekdays: frozenset[int] = frozenset()
-    """From 0, a Sunday."""
+    """Days of the week, where 0 is Sunday."""
     any_day: bool = True
-    """`days` or `weekdays` is a star, so both must contain the day; else one of them is enough."""
+    """Whether `days` or `weekdays` is a star. If so, a day must be in both sets; if not, in
+    either.
+    """
     interval: float = 0
-    """Seconds from start to start, of `@every`; 0 for a schedule of the calendar."""
+    """Seconds between starts for `@every`; 0 for a calendar schedule."""
 
     def next(self, after: datetime) -> datetime | None:
-        """The first start later than `after`, in its time zone; None if there is none.
+        """Return the first start later than `after`, in its time zone, or None if there is none.
 
-        Where clocks are set forward, starts in the hour that is left out do not take place; where
-        they are set back, those in the repeated hour take place twice, as upstream.
+        As upstream, starts in an hour that daylight saving time skips do not happen, and starts in
+        a repeated hour happen twice.
         """
         # By timestamps: datetimes of one zone are compared and added as the wall clock shows them.
         instant = after.timestamp()
@@ -137,7 +139,7 @@ def _field(field: str, least: int, most: int, names: Mapping[str, int]) -> froze
 
 
 def _range(expression: str, least: int, most: int, names: Mapping[str, int]) -> range:
-    """`5`, `1-5`, `*/2` or `mon-fri`."""
+    """Parse one range of a cron field, such as `5`, `1-5`, `*/2` or `mon-fri`."""
     span, *steps = expression.split("/")
     first, *lasts = span.split("-")
     if first in ("*", "?"):
@@ -176,7 +178,7 @@ def _number(text: str, names: Mapping[str, int]) -> int:
 
 
 def _duration(text: str) -> float:
-    """Seconds, at least one and whole."""
+    """Parse the duration of `@every` into whole seconds, at least one."""
     if _DURATION.fullmatch(text) is None:
         raise CronError(f'failed to parse duration {_EVERY}{text}: time: invalid duration "{text}"')
     seconds = sum(float(count) * _SECONDS[unit] for count, unit in _PART.findall(text))

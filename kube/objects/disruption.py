@@ -1,16 +1,16 @@
-"""What a PodDisruptionBudget and the pods that are disrupted say of it."""
+"""The status conditions of PodDisruptionBudgets and of disrupted pods."""
 
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 
 TARGET = "DisruptionTarget"
-"""The condition of a pod that is about to be ended for reasons of the cluster's."""
+"""The condition of a pod that the cluster is about to terminate, for example by eviction."""
 ALLOWED = "DisruptionAllowed"
 SYNC_FAILED = "SyncFailed"
 
 
 def allowed_condition(status: Object, generation: int, now: float) -> list[Object]:
-    """The conditions of a budget with this `status`."""
+    """Return a budget's conditions with DisruptionAllowed set according to its `status`."""
     allowed = status.get("disruptionsAllowed", 0) > 0
     reason = "SufficientPods" if allowed else "InsufficientPods"
     return with_allowed(status, generation, now, allowed=allowed, reason=reason)
@@ -19,7 +19,9 @@ def allowed_condition(status: Object, generation: int, now: float) -> list[Objec
 def with_allowed(
     status: Object, generation: int, now: float, *, allowed: bool, reason: str, message: str = ""
 ) -> list[Object]:
-    """The conditions of `status` with this one; Go writes its message even when it is empty."""
+    """Return the conditions of `status` with DisruptionAllowed set. As in Go, an empty message is
+    kept.
+    """
     listed = conditions.set_condition(
         status.get("conditions"), ALLOWED, "True" if allowed else "False", reason, message, now
     )

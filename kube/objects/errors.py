@@ -1,4 +1,4 @@
-"""The API's errors as exceptions, both ways: raised by the server, raised again by the client.
+"""Kubernetes API errors as exceptions, raised by the server and raised again by the client.
 
     ApiError
       BadRequest 400              NotAcceptable 406            TooManyRequests 429
@@ -9,8 +9,8 @@
                                   UnsupportedMediaType 415
                                   Invalid 422
 
-Each class makes upstream's text from its arguments, so that people, tests and tools that read
-messages meet what they know. Source: apimachinery's `api/errors` and the type `meta/v1 Status`.
+Each class builds upstream's message from its arguments, so that people, tests and tools see the
+text they expect. Source: apimachinery's `api/errors` and the type `meta/v1 Status`.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -33,7 +33,7 @@ MODIFIED = (
 
 
 class ApiError(Exception):
-    """A request that failed, with what a Status says about it."""
+    """A failed API request, with the code, reason, message and details of its Status."""
 
     CODE: ClassVar[int] = 500
     REASON: ClassVar[str] = ""
@@ -41,11 +41,12 @@ class ApiError(Exception):
     code: int
     """HTTP status."""
     reason: str
-    """What programs decide by: `NotFound`, `Conflict` … Empty if unknown."""
+    """The machine-readable reason, such as `NotFound` or `Conflict`; empty if unknown."""
     message: str
     details: Object
-    """`name`, `group`, `kind` (a plural, except in Invalid), `uid`, `causes`,
-    `retryAfterSeconds`; each present only where it says something."""
+    """The Status details that are set: `name`, `group`, `kind` (a plural, except in Invalid),
+    `uid`, `causes` and `retryAfterSeconds`.
+    """
 
     def __init__(
         self,
@@ -72,7 +73,7 @@ class ApiError(Exception):
         return list(self.details.get("causes") or ())
 
     def to_status(self) -> Object:
-        """The body of the answer."""
+        """Return the Status object for the response body."""
         status: Object = {
             "kind": "Status",
             "apiVersion": "v1",
@@ -89,7 +90,9 @@ class ApiError(Exception):
 
     @staticmethod
     def from_status(status: Mapping[str, Any]) -> "ApiError":
-        """The exception a Status stands for; by its code where the reason says nothing."""
+        """Return the exception for a Status, chosen by its reason, or by its code if it has no
+        reason.
+        """
         reason = str(status.get("reason") or "")
         code = status.get("code")
         number = code if isinstance(code, int) else 500
@@ -98,7 +101,7 @@ class ApiError(Exception):
         error: ApiError = family.__new__(family)
         ApiError.__init__(
             error,
-            str(status.get("message") or reason or f"the server answered with status {number}"),
+            str(status.get("message") or reason or f"the server responded with status {number}"),
             code=number,
             reason=reason or None,
             details=details if isinstance(details, Mapping) else None,
@@ -137,7 +140,7 @@ class Unauthorized(ApiError):
 
 
 class Forbidden(ApiError):
-    """`pods "x" is forbidden: …`: not allowed to this user, or by an admission rule."""
+    """The user is not authorized, or admission refused the request: `pods "x" is forbidden: …`."""
 
     CODE = 403
     REASON = "Forbidden"
@@ -160,7 +163,7 @@ class Forbidden(ApiError):
 
 
 class NotFound(ApiError):
-    """`pods "x" not found`; without a kind, a path that leads nowhere."""
+    """The object does not exist (`pods "x" not found`), or, without a kind, the path does not."""
 
     CODE = 404
     REASON = "NotFound"
@@ -173,7 +176,7 @@ class NotFound(ApiError):
 
 
 class MethodNotAllowed(ApiError):
-    """`patch is not supported on resources of kind "events"`."""
+    """The resource lacks the verb: `patch is not supported on resources of kind "events"`."""
 
     CODE = 405
     REASON = "MethodNotAllowed"
@@ -189,7 +192,7 @@ class MethodNotAllowed(ApiError):
 
 
 class NotAcceptable(ApiError):
-    """No media type the client accepts can be given."""
+    """The server cannot respond in any media type that the client accepts."""
 
     CODE = 406
     REASON = "NotAcceptable"
@@ -199,7 +202,7 @@ class NotAcceptable(ApiError):
 
 
 class AlreadyExists(ApiError):
-    """`pods "x" already exists`. With `generated`, the name was made up by the server."""
+    """The name is taken: `pods "x" already exists`. `generated` means the server chose the name."""
 
     CODE = 409
     REASON = "AlreadyExists"
@@ -216,7 +219,7 @@ class AlreadyExists(ApiError):
 
 
 class Conflict(ApiError):
-    """The object is not in the state the request was made for."""
+    """The object has changed, or does not meet the request's preconditions."""
 
     CODE = 409
     REASON = "Conflict"
@@ -236,7 +239,7 @@ class Conflict(ApiError):
 
 
 class Gone(ApiError):
-    """It was here and will not come back."""
+    """The resource is permanently gone."""
 
     CODE = 410
     REASON = "Gone"
@@ -246,7 +249,7 @@ class Gone(ApiError):
 
 
 class Expired(ApiError):
-    """The requested revision is compacted: list again."""
+    """The requested revision has been compacted, so the client must list again."""
 
     CODE = 410
     REASON = "Expired"
@@ -266,7 +269,7 @@ class RequestEntityTooLarge(ApiError):
 
 
 class UnsupportedMediaType(ApiError):
-    """The body is in none of the media types that can be read here."""
+    """The request body has a media type that the server cannot read."""
 
     CODE = 415
     REASON = "UnsupportedMediaType"
@@ -279,7 +282,10 @@ class UnsupportedMediaType(ApiError):
 
 
 class Invalid(ApiError):
-    """`Pod "x" is invalid: spec.containers: Required value`, each field error also a cause."""
+    """Validation failed: `Pod "x" is invalid: spec.containers: Required value`.
+
+    Each field error is also listed as a cause.
+    """
 
     CODE = 422
     REASON = "Invalid"
@@ -287,7 +293,9 @@ class Invalid(ApiError):
     def __init__(
         self, *, kind: Kind | None, name: str, errors: Sequence[FieldError], kind_name: str = ""
     ) -> None:
-        """`kind_name` names what is not a stored kind, such as `ListOptions.meta.k8s.io`."""
+        """Use `kind_name` for something that is not a stored kind, such as
+        `ListOptions.meta.k8s.io`.
+        """
         texts = list(dict.fromkeys(str(error) for error in errors))
         joined = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
         short, _, group = kind_name.partition(".")
@@ -304,7 +312,9 @@ class Invalid(ApiError):
 
 
 class TooManyRequests(ApiError):
-    """The server is busy, or a disruption budget forbids it for now: try again later."""
+    """The client should retry later: the server is busy, or a disruption budget forbids an
+    eviction.
+    """
 
     CODE = 429
     REASON = "TooManyRequests"
@@ -326,7 +336,7 @@ class TooManyRequests(ApiError):
 
 
 class InternalError(ApiError):
-    """The server's own fault. `message` says what failed and must hold no secret."""
+    """The server itself failed. `message` says what failed, and must not contain secrets."""
 
     CODE = 500
     REASON = "InternalError"
@@ -338,7 +348,7 @@ class InternalError(ApiError):
 
 
 class ServerTimeout(ApiError):
-    """The operation may or may not have been carried out."""
+    """The server could not finish in time. The operation may or may not have been carried out."""
 
     CODE = 500
     REASON = "ServerTimeout"
@@ -352,7 +362,9 @@ class ServerTimeout(ApiError):
 
 
 class ServiceUnavailable(ApiError):
-    """Nothing was done; for example, the store has no leader."""
+    """The server cannot serve the request and did nothing, for example because there is no
+    leader.
+    """
 
     CODE = 503
     REASON = "ServiceUnavailable"
@@ -362,7 +374,7 @@ class ServiceUnavailable(ApiError):
 
 
 class Timeout(ApiError):
-    """It took too long; a write may or may not have been carried out."""
+    """The request timed out. A write may or may not have been carried out."""
 
     CODE = 504
     REASON = "Timeout"
@@ -384,7 +396,7 @@ class Timeout(ApiError):
 
 
 def too_large_resource_version(wanted: int, current: int, retry_after: int = 1) -> Timeout:
-    """The requested revision is newer than the server's."""
+    """Return the error for a requested revision that is newer than the server's."""
     return Timeout(
         f"Too large resource version: {wanted}, current: {current}",
         retry_after=retry_after,

@@ -1,4 +1,4 @@
-"""What is wrong with one field of an object, worded as kube-apiserver words it.
+"""Validation errors of single fields, worded as kube-apiserver words them.
 
 A validation returns a list of these; `errors.Invalid` puts them into a Status as its causes.
 """
@@ -19,22 +19,24 @@ NOT_FOUND = "FieldValueNotFound"
 TYPE_INVALID = "FieldValueTypeInvalid"
 INTERNAL = "InternalError"
 TOLERATED = "Tolerated"
-"""No error, but what an update left as wrong as it was: its author is warned."""
+"""The reason for an invalid value that an update left unchanged. It gives a warning, not an
+error.
+"""
 
 OMIT_VALUE = object()
-"""In the place of a value that is not to be shown."""
+"""Pass this as the value to keep the real one out of the message."""
 
 
 @dataclass(frozen=True, slots=True)
 class FieldError:
-    """One cause of an Invalid status."""
+    """A validation error of one field, which becomes a cause of an Invalid status."""
 
     field: str
     """Path from the object's root: `spec.containers[0].image`, `metadata.labels[app]`."""
     reason: str
     """A cause type: one of this module's constants."""
     message: str
-    """Without the path: `Invalid value: "x": must be …`."""
+    """The message without the path: `Invalid value: "x": must be …`."""
 
     def __str__(self) -> str:
         return f"{self.field}: {self.message}"
@@ -57,7 +59,9 @@ class FieldError:
 
     @classmethod
     def not_supported(cls, field: str, value: Any, supported: Iterable[str]) -> "FieldError":
-        """`supported` is shown in the order given; upstream's lists are sorted."""
+        """Return an Unsupported value error. `supported` is shown in the given order; upstream
+        sorts it.
+        """
         listed = ", ".join(_show(choice) for choice in supported)
         detail = f"supported values: {listed}" if listed else ""
         return cls(field, NOT_SUPPORTED, _with(f"Unsupported value: {_show(value)}", detail))
@@ -76,7 +80,7 @@ class FieldError:
 
     @classmethod
     def too_long(cls, field: str, limit: int) -> "FieldError":
-        """`limit` in bytes."""
+        """Return the error for a value that is longer than `limit` bytes."""
         unit = "byte" if limit == 1 else "bytes"
         return cls(field, TOO_LONG, f"Too long: may not be more than {limit} {unit}")
 
@@ -91,5 +95,7 @@ def _with(text: str, detail: str) -> str:
 
 
 def _show(value: Any) -> str:
-    """As JSON, which is how Go's `%q` and `%v` print texts, numbers and truth values too."""
+    """Format a value as JSON, which matches Go's `%q` and `%v` for strings, numbers and
+    booleans.
+    """
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str)

@@ -12,20 +12,22 @@ _SUBSCRIPTED = re.compile(r"(.+?)\['(.*)'\]", re.DOTALL)
 
 
 class FieldPathError(ValueError):
-    """The path cannot be followed."""
+    """The downward API field path is not supported."""
 
 
 def split(path: str) -> tuple[str, str | None]:
-    """(path, subscript) of `metadata.labels['app']`; the subscript is None where there is none."""
+    """Split `metadata.labels['app']` into (path, subscript). The subscript is None if there is
+    none.
+    """
     match = _SUBSCRIPTED.fullmatch(path)
     return (match[1], match[2]) if match else (path, None)
 
 
 def value(obj: Mapping[str, Any], path: str) -> str:
-    """The text a container sees. A whole map is one `key="value"` line per pair, sorted.
+    """Return a field as the string that a container sees. A map gives sorted `key="value"` lines.
 
-    Raises FieldPathError where the path leads to an object or list, or through something that is
-    neither; a field that is merely absent is empty.
+    An absent field gives an empty string. Raises FieldPathError if the path ends at another object
+    or a list, or passes through a value that is not an object.
     """
     plain, subscript = split(path)
     found: Any = obj

@@ -13,11 +13,11 @@ from podling.kube.objects.label_selectors import SelectorError
 EQUALS = "="
 NOT_EQUALS = "!="
 _COMMON = {"metadata.name", "metadata.namespace"}
-"""By which objects of every kind can be selected."""
+"""The fields that are selectable on every kind."""
 
 
 class FieldRequirement(NamedTuple):
-    """One condition: `op` is `=` or `!=`."""
+    """One term of a field selector. `op` is `=` or `!=`."""
 
     field: str
     op: str
@@ -26,12 +26,12 @@ class FieldRequirement(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class FieldSelector:
-    """All requirements must hold; none at all matches every object."""
+    """A field selector: all of its requirements must hold. An empty one matches every object."""
 
     requirements: tuple[FieldRequirement, ...] = ()
 
     def matches(self, fields: Mapping[str, str]) -> bool:
-        """`fields` are an object's selectable fields; one that is missing counts as empty."""
+        """Whether an object's selectable `fields` match. A missing field counts as empty."""
         for name, operator, value in self.requirements:
             if (fields.get(name, "") == value) != (operator == EQUALS):
                 return False
@@ -52,24 +52,25 @@ EVERYTHING = FieldSelector()
 
 
 def parse(text: str) -> FieldSelector:
-    """Raises SelectorError."""
+    """Parse a field selector. Raises SelectorError."""
     return FieldSelector(tuple(_requirement(term, text) for term in _split(text) if term))
 
 
 @dataclass(frozen=True, slots=True)
 class SelectableFields:
-    """Which fields of a kind's objects a selector may name."""
+    """The fields of a kind that a field selector may name."""
 
     paths: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Name in a selector -> path in the object. Every kind has `metadata.name`, and
-    `metadata.namespace` if namespaced."""
+    """Maps a selector's field name to its path in the object. Every kind has `metadata.name`, and
+    namespaced kinds have `metadata.namespace`.
+    """
     defaults: Mapping[str, str] = field(default_factory=dict)
-    """What a selector compares with where the field is absent, if not the empty text."""
+    """The value to compare with when a field is absent, if it is not the empty string."""
     second: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Name in a selector -> path that is looked at where the first one leads to nothing."""
+    """Maps a selector's field name to a fallback path, used when the first path has no value."""
 
     def __or__(self, other: "SelectableFields") -> "SelectableFields":
-        """All that either has."""
+        """Return the union of both sets of selectable fields."""
         return SelectableFields(
             {**self.paths, **other.paths},
             {**self.defaults, **other.defaults},
@@ -93,7 +94,7 @@ class SelectableFields:
         return selector
 
     def values(self, obj: Mapping[str, Any]) -> dict[str, str]:
-        """Those of an object, for `FieldSelector.matches`."""
+        """Return an object's selectable field values, for `FieldSelector.matches`."""
         values = {}
         for name, path in self.paths.items():
             value = _walk(obj, path)
@@ -128,7 +129,7 @@ def _text(value: Any, default: str) -> str:
 
 
 def _split(text: str) -> list[str]:
-    """The terms between commas that no backslash escapes."""
+    """Split a selector into terms at unescaped commas."""
     terms: list[str] = []
     start = 0
     escaped = False

@@ -1,7 +1,7 @@
-"""Filling in what a writer left out, with Go's idea of what "left out" means.
+"""Helpers for defaulting, with Go's notion of an unset field.
 
-To kube-apiserver an explicit `null` is absent, and so is the empty text of a field that is not a
-pointer. Defaulting here follows that: `fill` for pointers, `fill_zero` for plain values.
+To kube-apiserver, an explicit `null` is unset, and so is the zero value of a field that is not a
+pointer. Use `fill` for pointers and `fill_zero` for plain values.
 """
 
 from collections.abc import Iterator
@@ -23,7 +23,7 @@ def fill_zero(obj: Object, field: str, value: Any) -> None:
 
 
 def section(obj: Object, field: str) -> Object:
-    """The object in a field, made if it is absent or null."""
+    """Return the object in a field, creating an empty one if the field is absent or null."""
     if obj.get(field) is None:
         obj[field] = {}
     found: Object = obj[field]

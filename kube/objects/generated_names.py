@@ -1,6 +1,6 @@
-"""Names with a random end, for objects whose author leaves the choice. Pure but for the rng.
+"""Generates names with a random suffix, for `generateName`. Pure except for the rng.
 
-The alphabet has no vowels and no characters that look alike, so that no name is a word
+The alphabet has no vowels and no look-alike characters, so that no suffix spells a word
 (apimachinery's `util/rand`).
 """
 
@@ -12,14 +12,18 @@ if TYPE_CHECKING:
 ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 SUFFIX_LENGTH = 5
 MAX_BASE = 63 - SUFFIX_LENGTH
-"""A generated name is still a DNS label, however long its prefix is."""
+"""Longest prefix that is kept, so that a generated name is always a valid DNS label."""
 
 
 def generate(base: str, rng: "Random") -> str:
-    """`base` (with its dash), cut to 58 characters, and five random ones."""
+    """Return `base` (including its dash), truncated to 58 characters, plus five random
+    characters.
+    """
     return base[:MAX_BASE] + "".join(rng.choices(ALPHABET, k=SUFFIX_LENGTH))
 
 
 def spelled(number: int) -> str:
-    """A number in characters of the alphabet, as upstream's hashes in names are: 0 is 4, 9 is f."""
+    """Encode a number's digits in the safe alphabet, as upstream does for hashes: 0 is 4, 9 is
+    f.
+    """
     return "".join(ALPHABET[ord(digit) % len(ALPHABET)] for digit in str(number))

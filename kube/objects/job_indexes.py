@@ -1,14 +1,14 @@
-"""Indexes of an Indexed Job, as its status and its success policy write them: `1,3-5,7`."""
+"""Parses and formats the index lists of an Indexed Job's status and success policy: `1,3-5,7`."""
 
 from collections.abc import Iterable
 
 
 class JobIndexesError(ValueError):
-    """Not a list of indexes."""
+    """The string is not a valid list of Job indexes."""
 
 
 def parse(text: str, completions: int) -> list[range]:
-    """The spans of indexes below `completions`, in rising order. Raises JobIndexesError."""
+    """Parse increasing ranges of indexes below `completions`. Raises JobIndexesError."""
     spans: list[range] = []
     for part in text.split(",") if text else ():
         span = _span(part, completions)
@@ -21,7 +21,7 @@ def parse(text: str, completions: int) -> list[range]:
 
 
 def indexes(text: str, completions: int) -> set[int]:
-    """The indexes below `completions`; those in parts that cannot be read are left out."""
+    """Return the set of listed indexes below `completions`, skipping malformed parts."""
     found: set[int] = set()
     for part in text.split(","):
         first, _, last = part.partition("-")
@@ -31,7 +31,7 @@ def indexes(text: str, completions: int) -> set[int]:
 
 
 def text(indexes: Iterable[int]) -> str:
-    """As the status of a Job lists them: three and more in a row are a span."""
+    """Format indexes for a Job's status. Three or more consecutive indexes become a range."""
     spans: list[list[int]] = []
     for index in sorted(indexes):
         if spans and spans[-1][-1] == index - 1:

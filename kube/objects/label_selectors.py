@@ -37,18 +37,18 @@ _END = ""
 
 
 class SelectorError(ValueError):
-    """A selector that cannot be understood; the text says what and where."""
+    """A label or field selector is invalid. The message says what is wrong and where."""
 
 
 @dataclass(frozen=True, slots=True)
 class Requirement:
-    """One condition on one label."""
+    """One term of a label selector: a key, an operator and its values."""
 
     key: str
     operator: str
     """One of this module's constants."""
     values: frozenset[str] = frozenset()
-    """One for `=`, `!=`, `>`, `<`; at least one for `in`, `notin`; none for the others."""
+    """One value for `=`, `!=`, `>` and `<`; at least one for `in` and `notin`; none otherwise."""
 
     def matches(self, labels: Mapping[str, str]) -> bool:
         value = labels.get(self.key)
@@ -82,12 +82,12 @@ class Requirement:
 
 @dataclass(frozen=True, slots=True)
 class LabelSelector:
-    """All requirements must hold; none at all matches every object."""
+    """A label selector: all of its requirements must hold. An empty one matches every object."""
 
     requirements: tuple[Requirement, ...] = ()
-    """In the order of their keys."""
+    """The requirements, sorted by key."""
     matches_nothing: bool = False
-    """A selector that is absent from an object selects nothing, unlike an empty one."""
+    """True for an absent selector, which selects nothing, unlike an empty one."""
 
     @property
     def matches_everything(self) -> bool:
@@ -110,18 +110,19 @@ NOTHING = LabelSelector(matches_nothing=True)
 
 
 def parse(text: str) -> LabelSelector:
-    """The selector a query parameter or a command line spells. Raises SelectorError."""
+    """Parse a selector from a query parameter or a command line. Raises SelectorError."""
     return _selector(_Parser(text).requirements()) if text.strip() else EVERYTHING
 
 
 def from_map(labels: Mapping[str, str] | None) -> LabelSelector:
-    """From `{label: value}`, as Services write theirs. Empty or absent matches everything."""
+    """Build a selector from `{label: value}`, as in a Service. Empty or None matches everything."""
     pairs = (labels or {}).items()
     return _selector([Requirement(key, EQUALS, frozenset((value,))) for key, value in pairs])
 
 
 def from_object(selector: Mapping[str, Any] | None) -> LabelSelector:
-    """From `{matchLabels, matchExpressions}`; None matches nothing, `{}` everything.
+    """Build a selector from `{matchLabels, matchExpressions}`. None matches nothing, `{}`
+    everything.
 
     Raises SelectorError.
     """
@@ -143,7 +144,10 @@ def from_object(selector: Mapping[str, Any] | None) -> LabelSelector:
 
 
 def readable(selector: Mapping[str, Any] | None) -> LabelSelector:
-    """The same; NOTHING if it cannot be read: API servers accept `Gt` with a word."""
+    """Like `from_object`, but an invalid selector matches nothing instead of raising.
+
+    Stored selectors can be invalid, because API servers accept `Gt` with a non-numeric value.
+    """
     try:
         return from_object(selector)
     except SelectorError:
@@ -155,10 +159,10 @@ def _selector(requirements: Sequence[Requirement]) -> LabelSelector:
 
 
 def _checked(key: Any, operator: str, values: Sequence[Any]) -> Requirement:
-    """A requirement whose key and values are legal. Raises SelectorError."""
+    """Build a requirement after validating its key and values. Raises SelectorError."""
     for value in (key, *values):
         if not isinstance(value, str):
-            raise SelectorError(f"{value!r} in a label selector is not a text")
+            raise SelectorError(f"{value!r} in a label selector is not a string")
     errors = [f'key: Invalid value: "{key}": {text}' for text in names.qualified_name_errors(key)]
     if operator in (IN, NOT_IN) and not values:
         errors.append(
@@ -184,7 +188,9 @@ def _checked(key: Any, operator: str, values: Sequence[Any]) -> Requirement:
 
 
 class _Parser:
-    """Reads tokens left to right. `in` and `notin` are operators only after a key."""
+    """Parses a label selector from left to right. `in` and `notin` are operators only after a
+    key.
+    """
 
     def __init__(self, text: str) -> None:
         words: list[tuple[str, str]] = _TOKEN.findall(text)
@@ -221,7 +227,7 @@ class _Parser:
         return _checked(key, operator, (self._value(),))
 
     def _value(self) -> str:
-        """One value; nothing before a comma or the end is the empty value."""
+        """Read one value. If a comma or the end comes first, the value is empty."""
         if self._peek() in (_END, ","):
             return ""
         token = self._next()
@@ -230,7 +236,7 @@ class _Parser:
         return token
 
     def _list(self) -> list[str]:
-        """`(a,b)`; an empty place between commas or brackets is the empty value."""
+        """Read a list such as `(a,b)`. A gap between commas or parentheses is the empty value."""
         if (token := self._next()) != "(":
             self._fail(token, "'('")
         values: list[str] = []

@@ -1,8 +1,8 @@
-"""Reading the metadata of an object. Nothing here changes one.
+"""Read-only accessors for an object's metadata.
 
-Every function takes the decoded object and tolerates what may be absent; `Object` is the type the
-whole project uses for a decoded Kubernetes object. They do not call `metadata`: a write calls
-them some hundred times, and a second call would nearly double their cost.
+Every function takes the decoded object and tolerates absent fields. `Object` is the type that the
+whole project uses for a decoded Kubernetes object. The accessors do not call `metadata`, because
+one write calls them hundreds of times and the extra call would nearly double their cost.
 """
 
 from collections.abc import Mapping
@@ -14,11 +14,11 @@ Object = dict[str, Any]
 _NOTHING: Mapping[str, Any] = {}
 
 MIRROR = "kubernetes.io/config.mirror"
-"""The annotation of a pod that only shows a static pod in the API."""
+"""The annotation of a mirror pod, which represents a static pod in the API."""
 
 
 def metadata(obj: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The metadata, empty where there is none. Not to be written to."""
+    """Return the object's metadata, or an empty mapping. It must not be modified."""
     return obj.get("metadata") or _NOTHING
 
 
@@ -68,7 +68,9 @@ def controller_of(obj: Mapping[str, Any]) -> Object | None:
 
 
 def is_controlled_by(obj: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
-    """By uid: an owner deleted and made again under its old name is another one."""
+    """Whether `owner` is the object's controller. UIDs are compared, so a recreated owner is
+    not.
+    """
     controller = controller_of(obj)
     return controller is not None and bool(uid(owner)) and controller.get("uid") == uid(owner)
 
@@ -86,7 +88,9 @@ def controller_reference(owner: Mapping[str, Any]) -> Object:
 
 
 def is_deleting(obj: Mapping[str, Any]) -> bool:
-    """Deletion was requested; the object lives on until its finalizers or its grace are done."""
+    """Whether deletion was requested. The object remains until finalizers and grace period are
+    done.
+    """
     return bool((obj.get("metadata") or _NOTHING).get("deletionTimestamp"))
 
 
@@ -107,7 +111,7 @@ def split_key(text: str) -> tuple[str, str]:
 
 
 def newer(one: Object, other: Object) -> Object:
-    """The later of two states of one object; the second if they are the same."""
+    """Return the state with the higher resourceVersion, or the second if they are equal."""
     return one if _revision(one) > _revision(other) else other
 
 

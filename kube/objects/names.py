@@ -1,7 +1,7 @@
-"""The rules for names and labels. Each function returns what is wrong, in upstream's words.
+"""Validates names and labels. Each function returns a list of errors in upstream's wording.
 
-An empty list means the value is good. Sources: RFC 1123, RFC 1035 and the Kubernetes pages
-"Object names and IDs" and "Labels and selectors"; message texts as kube-apiserver 1.37 sends them.
+An empty list means that the value is valid. Sources: RFC 1123, RFC 1035 and the Kubernetes pages
+"Object names and IDs" and "Labels and selectors". Messages are those of kube-apiserver 1.37.
 """
 
 import re
@@ -30,12 +30,12 @@ _PORT_NAME_RE = re.compile(_PORT_NAME)
 
 
 def _too_long(limit: int, unit: str = "characters") -> str:
-    """Upstream counts bytes, but calls them so only in labels."""
+    """Return the length error. Upstream always counts bytes, but says "bytes" only for labels."""
     return f"must be no more than {limit} {unit}"
 
 
 def _regex_error(text: str, pattern: str, *examples: str) -> str:
-    """Upstream's form, its doubled blank before `or` included."""
+    """Format a pattern error exactly as upstream does, including the double space before `or`."""
     hint = " or ".join(f"'{example}', " for example in examples)
     return f"{text} (e.g. {hint}regex used for validation is '{pattern}')"
 
@@ -78,24 +78,26 @@ _CONFIG_KEY_TEXT = _regex_error(
 
 
 def dns_label_errors(value: str) -> list[str]:
-    """RFC 1123 label: namespaces, containers, volumes."""
+    """Validate an RFC 1123 label, as used for names of namespaces, containers and volumes."""
     is_domain = "." in value and _SUBDOMAIN_RE.fullmatch(value)
     text = "must not contain dots" if is_domain else _LABEL_TEXT
     return _check(value, _LABEL_RE, DNS_LABEL_MAX, text)
 
 
 def dns_subdomain_errors(value: str) -> list[str]:
-    """RFC 1123 subdomain: what most objects may be called."""
+    """Validate an RFC 1123 subdomain, as used for the names of most objects."""
     return _check(value, _SUBDOMAIN_RE, DNS_SUBDOMAIN_MAX, _SUBDOMAIN_TEXT)
 
 
 def wildcard_subdomain_errors(value: str) -> list[str]:
-    """`*.example.com`: hosts that an Ingress serves."""
+    """Validate a wildcard host such as `*.example.com`, as used in an Ingress."""
     return _check(value, _WILDCARD_RE, DNS_SUBDOMAIN_MAX, _WILDCARD_TEXT)
 
 
 def rfc1035_label_errors(value: str) -> list[str]:
-    """RFC 1035 label: Services, because they become DNS names that may not begin with a digit."""
+    """Validate an RFC 1035 label, as used for Services, whose DNS names may not start with a
+    digit.
+    """
     return _check(value, _LABEL_1035_RE, DNS_LABEL_MAX, _LABEL_1035_TEXT)
 
 
@@ -115,7 +117,9 @@ def _check(
 
 
 def qualified_name_errors(value: str) -> list[str]:
-    """`name` or `prefix/name`: keys of labels, annotations, resources and condition types."""
+    """Validate `name` or `prefix/name`: label and annotation keys, resources and condition
+    types.
+    """
     prefix, slash, name = value.rpartition("/")
     errors: list[str] = []
     if "/" in prefix:
@@ -137,7 +141,7 @@ def qualified_name_errors(value: str) -> list[str]:
 
 
 def config_key_errors(value: str) -> list[str]:
-    """A key of a ConfigMap or Secret, which may become a file name."""
+    """Validate a key of a ConfigMap or Secret, which may become a file name."""
     errors = _check(value, _CONFIG_KEY_RE, DNS_SUBDOMAIN_MAX, _CONFIG_KEY_TEXT)
     if value == ".":
         errors.append("must not be '.'")
@@ -149,7 +153,9 @@ def config_key_errors(value: str) -> list[str]:
 
 
 def environment_name_errors(value: str) -> list[str]:
-    """Name of an environment variable: printable ASCII without `=`, since 1.34."""
+    """Validate an environment variable name: printable ASCII without `=`, as since Kubernetes
+    1.34.
+    """
     if not value:
         return ["environment variable name must be non-empty"]
     if all(" " <= character <= "~" and character != "=" for character in value):
@@ -161,7 +167,7 @@ def environment_name_errors(value: str) -> list[str]:
 
 
 def port_name_errors(value: str) -> list[str]:
-    """An IANA service name: container and service ports may be called so."""
+    """Validate an IANA service name, as used for names of container and Service ports."""
     errors: list[str] = []
     if len(value) > 15:
         errors.append(_too_long(15))
@@ -181,7 +187,7 @@ def port_number_errors(value: int) -> list[str]:
 
 
 def path_segment_errors(value: str) -> list[str]:
-    """Names that need only fit into a URL path, such as those of RBAC roles."""
+    """Validate a name that only has to fit into a URL path, such as that of an RBAC role."""
     if value in (".", ".."):
         return [f"may not be '{value}'"]
     return [f"may not contain '{mark}'" for mark in ("/", "%") if mark in value]

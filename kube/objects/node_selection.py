@@ -1,7 +1,8 @@
-"""Which nodes a pod may be on: its node selector, its node affinity, and the taints it tolerates.
+"""Decides which nodes a pod may run on, by node selector, node affinity and tolerations.
 
-Scheduler, DaemonSets, eviction and the kubelet's admission all go by these. Pure; what no API
-server should have accepted matches no node.
+The scheduler, the DaemonSet controller, eviction and the kubelet's admission all use this. It is
+pure. A malformed term, which the API server should have refused, matches no node.
+
 Source: the Kubernetes documents "Assigning Pods to Nodes" and "Taints and Tolerations".
 """
 
@@ -18,16 +19,16 @@ TOPOLOGY_LABELS: Final = ("topology.kubernetes.io/zone", "topology.kubernetes.io
 
 
 class Toleration(NamedTuple):
-    """Which taints a pod puts up with."""
+    """One of a pod's tolerations, which describes the taints that it tolerates."""
 
     key: str
     exists: bool
     """Whether any value is tolerated."""
     value: str
     effect: str
-    """Empty: all effects."""
+    """The tolerated effect; empty for all effects."""
     seconds: int | None = None
-    """How long, for the effect NoExecute; None: for ever."""
+    """Seconds for which a NoExecute taint is tolerated; None means forever."""
 
     def tolerates(self, taint: Mapping[str, str]) -> bool:
         if self.effect and self.effect != taint.get("effect"):
@@ -38,12 +39,12 @@ class Toleration(NamedTuple):
 
 
 def topology_labels(node_labels: Mapping[str, str]) -> dict[str, str]:
-    """Those that a pod gets from its node."""
+    """Return the zone and region labels that a pod inherits from its node."""
     return {key: node_labels[key] for key in TOPOLOGY_LABELS if key in node_labels}
 
 
 def tolerations(spec: Mapping[str, Any]) -> tuple[Toleration, ...]:
-    """Those of a pod's `spec`."""
+    """Return the tolerations in a pod's `spec`."""
     return tuple(
         Toleration(
             item.get("key") or "",
@@ -67,7 +68,7 @@ def taints_of(node: Object, *effects: str) -> list[Object]:
 
 
 class NodeTerm(NamedTuple):
-    """One alternative of a node affinity: all its parts must match."""
+    """One NodeSelectorTerm of a node affinity. Both its label and field selectors must match."""
 
     labels: LabelSelector
     fields: LabelSelector
@@ -77,11 +78,13 @@ class NodeTerm(NamedTuple):
 
 
 class NodeSelection(NamedTuple):
-    """What a pod requires of its node."""
+    """A pod's hard requirements on its node: `nodeSelector` and required node affinity."""
 
     selector: Mapping[str, str]
     terms: tuple[NodeTerm, ...] | None
-    """Alternatives of which one must match; None if there is no such requirement."""
+    """The node affinity terms, of which one must match; None if there is no required node
+    affinity.
+    """
 
     def matches(self, name: str, labels: Mapping[str, str]) -> bool:
         if any(labels.get(key) != value for key, value in self.selector.items()):
@@ -90,7 +93,7 @@ class NodeSelection(NamedTuple):
 
 
 def node_selection(spec: Mapping[str, Any]) -> NodeSelection:
-    """Of a pod's `spec`."""
+    """Return the node selector and required node affinity of a pod's `spec`."""
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     terms = None if required is None else required.get("nodeSelectorTerms") or ()

@@ -1,9 +1,10 @@
-"""The volume drivers that come with Podling: folders below the cluster's own. Pure.
+"""Podling's built-in volume drivers, whose volumes are directories in the cluster's own. Pure.
 
     local.podling.io    node-1/pvc-3f2a…    on the disk of one node
-    shared.podling.io   pvc-9c01…           in a folder that all nodes see, as an NFS server's is
+    shared.podling.io   pvc-9c01…           in a directory that all nodes see, as with NFS
 
-A PersistentVolume names driver and handle, never a path: the cluster's folder may be moved.
+A PersistentVolume names a driver and a handle, never a path, because the cluster's directory may be
+moved.
 """
 
 from typing import Final
@@ -16,13 +17,16 @@ DRIVERS: Final = (LOCAL, SHARED)
 
 
 def source(driver: str, name: str, node_name: str) -> Object:
-    """The `csi` part of a new volume's spec; `node_name`: where it is, for LOCAL."""
+    """Return the `csi` field of a new volume's spec. `node_name` is the node of a LOCAL volume."""
     handle = f"{node_name}/{name}" if driver == LOCAL else name
     return {"driver": driver, "volumeHandle": handle}
 
 
 def folder(csi: Object) -> str:
-    """The volume's folder, relative to the one for volumes. ValueError if it has none there."""
+    """Return the volume's directory, relative to the volumes directory.
+
+    Raises ValueError for an unknown driver or an invalid handle.
+    """
     driver, parts = csi["driver"], csi["volumeHandle"].split("/")
     if driver not in DRIVERS:
         raise ValueError(f"driver name {driver} not found in the list of registered CSI drivers")

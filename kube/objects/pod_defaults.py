@@ -1,8 +1,8 @@
-"""Defaults of Pod and of the pod template inside workloads.
+"""Defaulting of Pods and of the pod templates inside workloads.
 
-Source: pkg/apis/core/v1/defaults.go of Kubernetes and the API reference of PodSpec. A template
-gets what `default_pod_spec` sets; only a Pod of its own gets requests from limits and service
-links on top (`default_pod`).
+Source: pkg/apis/core/v1/defaults.go of Kubernetes and the API reference of PodSpec. A template gets
+what `default_pod_spec` sets. Only a Pod also gets requests copied from limits, and
+`enableServiceLinks` (`default_pod`).
 """
 
 import re
@@ -45,14 +45,16 @@ _SOURCES_WITH_MODE = ("secret", "configMap", "downwardAPI", "projected")
 
 
 def containers_with_paths(spec: Object, path: str) -> Iterator[tuple[Object, str]]:
-    """The containers of all three lists of the spec at `path`."""
+    """Yield each init, regular and ephemeral container of the spec at `path`, with its field
+    path.
+    """
     for field in CONTAINER_LISTS:
         for index, container in enumerate(spec.get(field) or ()):
             yield container, f"{path}.{field}[{index}]"
 
 
 def default_pod(pod: Object) -> None:
-    """Everything of a Pod."""
+    """Apply all defaults to a Pod, in place."""
     spec = section(pod, "spec")
     default_pod_spec(spec)
     fill(spec, "enableServiceLinks", True)
@@ -67,7 +69,9 @@ def default_pod(pod: Object) -> None:
 
 
 def _default_pod_ips(status: Object) -> None:
-    """`podIP` is the first of `podIPs`; where they differ it wins, for older clients."""
+    """Make `podIP` the first of `podIPs`. If they differ, `podIP` wins, for the sake of older
+    clients.
+    """
     first = (status.get("podIPs") or [{}])[0].get("ip")
     if status.get("podIP") and status["podIP"] != first:
         status["podIPs"] = [{"ip": status["podIP"]}]
@@ -76,13 +80,13 @@ def _default_pod_ips(status: Object) -> None:
 
 
 def default_pod_template(template: Object) -> None:
-    """Everything of a PodTemplateSpec."""
+    """Apply all defaults to a PodTemplateSpec, in place."""
     section(template, "metadata")
     default_pod_spec(section(template, "spec"))
 
 
 def default_pod_spec(spec: Object) -> None:
-    """What a Pod and a template have in common."""
+    """Apply the PodSpec defaults that Pods and templates share, in place."""
     fill_zero(spec, "restartPolicy", "Always")
     fill_zero(spec, "dnsPolicy", "ClusterFirst")
     fill_zero(spec, "schedulerName", "default-scheduler")
@@ -97,7 +101,7 @@ def default_pod_spec(spec: Object) -> None:
 
 
 def _mirror_service_account(spec: Object) -> None:
-    """`serviceAccount` is the old name of `serviceAccountName`; both are always shown."""
+    """Keep `serviceAccountName` and its old name `serviceAccount` equal, because both are shown."""
     name = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if name:
         spec["serviceAccountName"] = name
@@ -169,9 +173,11 @@ def _requests_from_limits(container: Object) -> None:
 
 
 def default_pod_level_resources(spec: Object) -> None:
-    """For a new or resized pod, after admission has completed the resources of its containers.
+    """Default the pod-level resources of a new or resized pod, after admission has set its
+    containers'.
 
-    It requests what they do, or its limits; it is limited where each of them is.
+    Requests default to the containers' total, or else to the pod's limits. A limit defaults to the
+    containers' total if every container has one.
     """
     resources = spec.get("resources") or {}
     if not resources.get("limits") and not resources.get("requests"):
@@ -197,7 +203,7 @@ def default_pod_level_resources(spec: Object) -> None:
 
 
 def _is_shared(resource: str) -> bool:
-    """Whether a pod as a whole can have it."""
+    """Whether a resource can be set at pod level: CPU, memory or huge pages."""
     return resource in ("cpu", "memory") or resource.startswith(HUGE_PAGES)
 
 
@@ -249,7 +255,7 @@ def merge_label_keys(pod: Object) -> None:
 
 
 def _selecting_terms(spec: Object) -> Iterator[Object]:
-    """Every TopologySpreadConstraint and PodAffinityTerm."""
+    """Yield every TopologySpreadConstraint and PodAffinityTerm of a pod spec."""
     yield from spec.get("topologySpreadConstraints") or ()
     for field in ("podAffinity", "podAntiAffinity"):
         rules = (spec.get("affinity") or {}).get(field) or {}

@@ -1,4 +1,4 @@
-"""The resource requests of a pod as a whole.
+"""Computes the effective resource requests and limits of a whole pod.
 
 Source: the pages "Sidecar Containers", section "Resource sharing within containers", "Resource
 Management for Pods and Containers", section "Pod-level resource specification", and "Resize CPU and
@@ -17,10 +17,10 @@ HUGE_PAGES = "hugepages-"
 
 
 def total(spec: Object, field: str) -> ResourceList:
-    """The highest sum of the containers' `requests` or `limits` at any time. Raises ValueError.
+    """Return the peak sum of the containers' `requests` or `limits`. Raises ValueError.
 
-    Initialisation containers run one after another, each beside the sidecars started before it;
-    then all containers run beside all sidecars.
+    Init containers run one after another, each beside the sidecars started before it. Then all
+    regular containers run beside all sidecars.
     """
     sidecars: ResourceList = {}
     peak: ResourceList = {}
@@ -36,19 +36,21 @@ def total(spec: Object, field: str) -> ResourceList:
 
 
 def of_pod(spec: Object, field: str) -> ResourceList:
-    """As `total`, unless the pod itself says how much it has. Raises ValueError."""
+    """Like `total`, but pod-level resources take precedence where set. Raises ValueError."""
     return {**total(spec, field), **pod_level(spec, field)}
 
 
 def pod_level(spec: Object, field: str) -> ResourceList:
-    """What the pod says for all its containers together."""
+    """Return the pod-level `requests` or `limits`, which cover all containers together."""
     amounts = _amounts(spec, field)
     return {name: amount for name, amount in amounts.items() if _is_of_pods(name)}
 
 
 def charged(pod: Object, field: str) -> ResourceList:
-    """What the pod takes from its namespace and node: overhead included, and what it still has
-    while it is being resized. Raises ValueError."""
+    """Return the resources that the pod counts for against its quota and its node.
+
+    This includes overhead, and resources that it still holds during a resize. Raises ValueError.
+    """
     spec = pod["spec"]
     amounts = of_pod({**spec, **_resized(pod, field)}, field)
     overhead = resource_lists.parse(spec.get("overhead"))
@@ -58,7 +60,7 @@ def charged(pod: Object, field: str) -> ResourceList:
 
 
 def is_sidecar(container: Mapping[str, Any]) -> bool:
-    """An initialisation container that goes on running."""
+    """Whether an init container is a sidecar, which keeps running."""
     return container.get("restartPolicy") == "Always"
 
 

@@ -1,4 +1,4 @@
-"""The quality of service of a pod, which follows from its own or its containers' resources."""
+"""Computes a pod's quality of service class from its pod-level or container resources."""
 
 from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
@@ -7,7 +7,9 @@ _RESOURCES = ("cpu", "memory")
 
 
 def qos_class(spec: Object) -> str:
-    """Guaranteed, Burstable or BestEffort (document "Pod Quality of Service Classes")."""
+    """Return Guaranteed, Burstable or BestEffort (see the page "Pod Quality of Service
+    Classes").
+    """
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     amounts = [container.get("resources") or {} for container in containers]
     if (own := spec.get("resources")) and (own.get("requests") or own.get("limits")):
@@ -31,7 +33,7 @@ def _is_guaranteed(resources: Object) -> bool:
 
 
 def _amount(amounts: Object | None, resource: str) -> int:
-    """In billionths."""
+    """Return the amount of a resource in billionths; 0 if it is missing or invalid."""
     try:
         return quantity.parse((amounts or {}).get(resource, 0)).nanos
     except ValueError:

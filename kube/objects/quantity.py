@@ -1,11 +1,12 @@
-"""Resource quantities: `500m` of a core, `1.5Gi` of memory, `1e3` of anything. Exact arithmetic.
+"""Resource quantities with exact arithmetic: `500m` of a core, `1.5Gi` of memory, `1e3`.
 
     quantity.parse("1.5Gi") + quantity.parse("512Mi")  ->  2Gi
     quantity.canonical("0.5")                          ->  "500m"
 
-A quantity is a whole number of billionths, since no finer step than `n` exists; what is finer is
-rounded away from zero, as upstream does, and no binary one exceeds 2**63-1. It remembers how it was
-written, which decides how it is printed. Source: apimachinery's `api/resource`.
+A quantity is a whole number of billionths, since `n` is the smallest suffix. As upstream, anything
+finer is rounded away from zero, and a binary quantity is capped at 2**63-1. A quantity remembers
+the format it was written in, which decides how it is printed. Source: apimachinery's
+`api/resource`.
 """
 
 import re
@@ -24,7 +25,9 @@ _MAX_CHARACTERS: Final = 256
 _MAX_EXPONENT: Final = 512
 _QUICK_DIGITS: Final = 18
 _QUICK_BINARY: Final = 14
-"""Digits that Go's quick parser takes; each binary suffix costs three."""
+"""Most digits that Go's fast path parses with a binary suffix; each step of the suffix uses
+three.
+"""
 _TEXT = re.compile(
     r"([+-]?)([0-9]*)(?:\.([0-9]*))?(?:([KMGTPE]i)|[eE]([+-]?[0-9]+)|([numkMGTPE]?))",
     re.ASCII,
@@ -37,12 +40,12 @@ _SUFFIX_OF = {exponent: suffix for suffix, exponent in _DECIMAL_SUFFIXES.items()
 
 
 class QuantityError(ValueError):
-    """Not a quantity."""
+    """The value is not a valid resource quantity."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Quantity:
-    """An exact amount. Compared by amount alone: `1` equals `1000m`."""
+    """An exact resource quantity. Only amounts are compared, so `1` equals `1000m`."""
 
     nanos: int
     """The amount in billionths."""
@@ -68,15 +71,17 @@ class Quantity:
         return self.nanos / NANO
 
     def value(self) -> int:
-        """Whole units, rounded up: bytes of memory. At most what 64 bits hold."""
+        """Return the amount in whole units, such as bytes, rounded up and capped at 2**63-1."""
         return min(-(-self.nanos // NANO), _MAX_INTEGER)
 
     def milli_value(self) -> int:
-        """Thousandths, rounded up: thousandths of a core. At most what 64 bits hold."""
+        """Return the amount in thousandths, such as millicores, rounded up and capped at
+        2**63-1.
+        """
         return min(-(-self.nanos // 10**6), _MAX_INTEGER)
 
     def _format_with(self, other: "Quantity") -> str:
-        """Nothing has no format of its own, so the other's is taken."""
+        """Return the format for a result: this quantity's, or the other's if this one is zero."""
         return self.format if self.nanos else other.format
 
     def __str__(self) -> str:
@@ -91,7 +96,7 @@ ZERO = Quantity(0)
 
 
 def parse(value: str | int | float) -> Quantity:
-    """Read what an object's JSON may hold. Raises QuantityError."""
+    """Parse a quantity from a JSON string or number. Raises QuantityError."""
     if isinstance(value, str):
         return _parse_text(value)
     if isinstance(value, bool) or not isinstance(value, int | float):
@@ -121,14 +126,18 @@ def _canonical_text(text: str) -> str:
 
 
 def _stored(quantity: Quantity) -> str:
-    """Raises QuantityError if its text has outgrown the limits, and could not be read again."""
+    """Format a quantity for storage. Raises QuantityError if the result is too large to parse
+    again.
+    """
     text = str(quantity)
     _parse_text(text)
     return text
 
 
 def _is_kept(text: str) -> bool:
-    """Whether Go's quick parser takes the text for canonical, though it is not: `1.125`, `+1`."""
+    """Whether Go's fast path keeps the string as written although it is not canonical: `1.125`,
+    `+1`.
+    """
     _, whole, fraction, binary, exponent, decimal = _match(text).groups()
     whole, fraction = whole.lstrip("0") or "0", fraction or ""
     digits = whole + fraction
@@ -158,7 +167,9 @@ def _parse_text(text: str) -> Quantity:
 
 
 def _match(text: str) -> re.Match[str]:
-    """The parts of a quantity; as in Go, those that are missing are zero, but not all of them."""
+    """Split a quantity into its parts. As in Go, missing parts are zero, but it may not be
+    empty.
+    """
     match = _TEXT.fullmatch(text) if 0 < len(text) <= _MAX_CHARACTERS else None
     if match is None:
         raise QuantityError(
@@ -169,7 +180,7 @@ def _match(text: str) -> re.Match[str]:
 
 
 def _bounded(exponent: str) -> int:
-    """The smallest step is as good as a smaller one, and is cheap. Raises QuantityError."""
+    """Parse an exponent. A very small one is clamped, and a very large one raises QuantityError."""
     if (power := int(exponent)) > _MAX_EXPONENT:
         raise QuantityError(f"exponents above {_MAX_EXPONENT} are not supported")
     return max(-_MAX_EXPONENT, power)

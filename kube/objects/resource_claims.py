@@ -1,4 +1,6 @@
-"""ResourceClaims and the pods that use them, as scheduler and controllers both read them."""
+"""Helpers for ResourceClaims and the pods that use them, shared by the scheduler and
+controllers.
+"""
 
 from collections.abc import Iterator
 from typing import Final
@@ -6,7 +8,7 @@ from typing import Final
 from podling.kube.objects.meta import Object
 
 FINALIZER: Final = "resource.kubernetes.io/delete-protection"
-"""On a claim for as long as the scheduler's allocation is."""
+"""The finalizer that a claim has for as long as it is allocated."""
 MAX_CONSUMERS: Final = 256
 
 
@@ -20,7 +22,9 @@ def consumers(claim: Object) -> list[Object]:
 
 
 def reserved(claim: Object, pod_name: str, pod_uid: str) -> Object:
-    """The claim with the pod among its consumers; `claim` itself if it is already."""
+    """Return the claim with the pod added to `reservedFor`, or `claim` itself if it is already
+    there.
+    """
     if any(each["uid"] == pod_uid for each in consumers(claim)):
         return claim
     listed = [*consumers(claim), {"resource": "pods", "name": pod_name, "uid": pod_uid}]

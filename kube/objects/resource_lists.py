@@ -1,4 +1,6 @@
-"""Amounts by the name of their resource (ResourceList): `requests`, `limits`, `hard`, `used`."""
+"""Arithmetic on ResourceLists, the maps of quantities in `requests`, `limits`, `hard` and
+`used`.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -10,12 +12,12 @@ ResourceList = dict[str, Quantity]
 
 
 def parse(amounts: Mapping[str, Any] | None) -> ResourceList:
-    """Of an object's JSON. Raises QuantityError."""
+    """Parse a ResourceList from an object's JSON. Raises QuantityError."""
     return {name: quantity.parse(amount) for name, amount in amounts.items()} if amounts else {}
 
 
 def dump(amounts: ResourceList) -> dict[str, str]:
-    """For an object's JSON."""
+    """Format a ResourceList for an object's JSON."""
     return {name: str(amount) for name, amount in amounts.items()}
 
 
@@ -27,14 +29,14 @@ def add(one: ResourceList, other: ResourceList) -> ResourceList:
 
 
 def subtract(one: ResourceList, other: ResourceList) -> ResourceList:
-    """What is left of each, at least nothing."""
+    """Subtract `other` from `one` for each resource, never going below zero."""
     return {
         name: max(one.get(name, ZERO) - other.get(name, ZERO), ZERO) for name in {**one, **other}
     }
 
 
 def largest(one: ResourceList, other: ResourceList) -> ResourceList:
-    """The larger amount of each."""
+    """Return the larger amount of each resource."""
     if not one or not other:
         return one | other
     both = one.keys() & other.keys()
@@ -42,10 +44,10 @@ def largest(one: ResourceList, other: ResourceList) -> ResourceList:
 
 
 def select(amounts: ResourceList, names: Iterable[str]) -> ResourceList:
-    """Those of `names` that there are."""
+    """Return only the resources listed in `names`."""
     return {name: amounts[name] for name in names if name in amounts}
 
 
 def describe(amounts: ResourceList) -> str:
-    """`cpu=1,memory=2Gi`, for people."""
+    """Format a ResourceList for messages: `cpu=1,memory=2Gi`."""
     return ",".join(f"{name}={amounts[name]}" for name in sorted(amounts))

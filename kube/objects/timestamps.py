@@ -1,10 +1,10 @@
-"""Kubernetes' two ways to write a moment, both RFC 3339 in UTC.
+"""Parses and formats Kubernetes' two timestamp types, both RFC 3339 in UTC.
 
-`Time` has whole seconds (`2006-01-02T15:04:05Z`), `MicroTime` six digits of fraction
-(`2006-01-02T15:04:05.000000Z`). Moments are seconds since 1970 everywhere else.
+`Time` has whole seconds (`2006-01-02T15:04:05Z`), and `MicroTime` has six fractional digits
+(`2006-01-02T15:04:05.000000Z`). Everywhere else, times are seconds since 1970.
 
-An object's `managedFields` and conditions bring the same few times into every write of it, so both
-ways are remembered.
+An object's `managedFields` and conditions repeat the same few times in every write, so both parsing
+and formatting are cached.
 """
 
 import re
@@ -18,12 +18,12 @@ _USUAL_LENGTH = len("2006-01-02T15:04:05Z")
 
 
 def format_time(seconds: float) -> str:
-    """As `Time`: the fraction is cut off, as Go does."""
+    """Format seconds since 1970 as a `Time`, truncating the fraction as Go does."""
     return _format(seconds // 1, "seconds")
 
 
 def format_micro_time(seconds: float) -> str:
-    """As `MicroTime`, rounded to the microsecond."""
+    """Format seconds since 1970 as a `MicroTime`, rounded to the microsecond."""
     return _format(seconds, "microseconds")
 
 
@@ -34,7 +34,7 @@ def _format(seconds: float, precision: str) -> str:
 
 
 def parse_micro_time(text: str) -> float:
-    """Seconds since 1970. Go takes a `MicroTime` with six digits of fraction and no other.
+    """Parse a `MicroTime` into seconds since 1970. As in Go, it must have six fractional digits.
 
     Raises ValueError.
     """
@@ -48,9 +48,9 @@ def parse_micro_time(text: str) -> float:
 
 
 def parse_time(text: str) -> float:
-    """Seconds since 1970 of either form, with any offset and any number of fraction digits.
+    """Parse any RFC 3339 time into seconds since 1970, with any offset and any number of digits.
 
-    Raises ValueError, with a text for people, for everything RFC 3339 does not allow.
+    Raises ValueError, with a readable message, for everything that RFC 3339 does not allow.
     """
     return _parse_usual(text) if len(text) == _USUAL_LENGTH else _parse(text)
 
@@ -72,5 +72,7 @@ _parse_usual = lru_cache(maxsize=4096)(_parse)
 
 @lru_cache(maxsize=4096)
 def _whole_seconds(clock: str, offset: str) -> float:
-    """Without the fraction, which may be of any length and would be remembered, too."""
+    """Parse a time without its fraction, which may be of any length and so is kept out of the
+    cache.
+    """
     return datetime.fromisoformat(clock + ("+00:00" if offset == "Z" else offset)).timestamp()

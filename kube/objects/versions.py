@@ -12,7 +12,7 @@ _STABILITY = {None: 0, "beta": 1, "alpha": 2}
 
 
 def priority(version: str) -> tuple[int, int, int, str]:
-    """A key for sorting: the preferred version first."""
+    """Return a sort key that puts the preferred API version first."""
     match = _VERSION.fullmatch(version)
     if match is None:
         return len(_STABILITY), 0, 0, version

@@ -1,7 +1,8 @@
-"""PersistentVolumes and the claims to them: which belong together, and which would suit. Pure.
+"""Matches PersistentVolumes with PersistentVolumeClaims. Pure.
 
-A volume names its claim in `spec.claimRef`, a claim its volume in `spec.volumeName`, and either may
-be written first by a user. The controller that binds and the scheduler both go by what is here.
+A volume names its claim in `spec.claimRef`, a claim names its volume in `spec.volumeName`, and a
+user may write either one first. The binding controller and the scheduler both use this module.
+
 Source: the Kubernetes document "Persistent Volumes"; k8s.io/component-helpers/storage/volume.
 """
 
@@ -14,29 +15,29 @@ from podling.kube.objects.node_selection import node_term
 from podling.kube.objects.quantity import Quantity
 
 BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
-"""Annotation of a claim that was bound once: it never gets another volume."""
+"""Annotation of a claim that has been bound. Such a claim never gets another volume."""
 BOUND_BY_CONTROLLER: Final = "pv.kubernetes.io/bound-by-controller"
-"""Annotation of a volume or claim whose other half was chosen by Kubernetes, not by a user."""
+"""Annotation of a volume or claim whose binding was chosen by Kubernetes, not by a user."""
 PROVISIONED_BY: Final = "pv.kubernetes.io/provisioned-by"
 SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
-"""Annotation of a claim: where the scheduler wants the volume to be made."""
+"""Annotation of a claim that names the node where the scheduler wants its volume provisioned."""
 STORAGE_PROVISIONER: Final = "volume.kubernetes.io/storage-provisioner"
 CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
-"""What `storageClassName` was before there was one."""
+"""The beta annotation that preceded `storageClassName`."""
 
 DEFAULT_MARKS: Final = (
     "storageclass.kubernetes.io/is-default-class",
     "storageclass.beta.kubernetes.io/is-default-class",
 )
-"""Annotations of which one is `true` for the default StorageClass."""
+"""The annotations that mark the default StorageClass when either is `true`."""
 INDEX: Final = "volumes/claim-or-class"
-"""Of informers of volumes, by `by_claim_or_class`; controllers and scheduler share it."""
+"""Name of the volume informer's `by_claim_or_class` index, shared by controllers and scheduler."""
 NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 WAIT_FOR_FIRST_CONSUMER: Final = "WaitForFirstConsumer"
 
 
 def class_of(obj: Object) -> str:
-    """The name of the StorageClass of a claim or volume; empty: none."""
+    """Return the StorageClass name of a claim or volume; empty if it has none."""
     annotated = meta.annotations(obj).get(CLASS_ANNOTATION)
     return annotated if annotated is not None else obj["spec"].get("storageClassName") or ""
 
@@ -47,13 +48,17 @@ def claim_key(reference: Object) -> str:
 
 
 def by_claim_or_class(volume: Object) -> list[str]:
-    """The key of the claim that has the volume, or may have it alone; else the volume's class."""
+    """Index a volume by the key of the claim it is bound to or reserved for, or else by its
+    class.
+    """
     reference = volume["spec"].get("claimRef")
     return [claim_key(reference) if reference else class_of(volume)]
 
 
 def default_of(classes: Iterable[Object], marks: Collection[str]) -> str:
-    """The newest of the classes that are marked as the default, the first by name of those."""
+    """Return the name of the newest class marked as default, with ties broken by name; empty if
+    none.
+    """
     marked = [
         each
         for each in sorted(classes, key=meta.name)
@@ -64,13 +69,15 @@ def default_of(classes: Iterable[Object], marks: Collection[str]) -> str:
 
 
 def waits_for_consumer(storage_class: Object | None) -> bool:
-    """Whether claims of the class are bound when the scheduler knows the node of their pod."""
+    """Whether the class delays binding until the scheduler has chosen a node for the claim's
+    pod.
+    """
     mode = None if storage_class is None else storage_class.get("volumeBindingMode")
     return mode == WAIT_FOR_FIRST_CONSUMER
 
 
 def claims_of(pod: Object) -> Iterator[tuple[str, str]]:
-    """The pod's volumes that are claimed: name of the volume, name of the claim."""
+    """Yield (volume name, claim name) for each of the pod's volumes that uses a claim."""
     for volume in pod["spec"].get("volumes") or ():
         if (claim := volume.get("persistentVolumeClaim")) is not None:
             yield volume["name"], claim.get("claimName", "")
@@ -79,12 +86,12 @@ def claims_of(pod: Object) -> Iterator[tuple[str, str]]:
 
 
 def is_bound(claim: Object) -> bool:
-    """Whether both halves of the binding were written."""
+    """Whether the claim names a volume and its binding is complete."""
     return bool(claim["spec"].get("volumeName")) and BIND_COMPLETED in meta.annotations(claim)
 
 
 def belongs_to(volume: Object, claim: Object) -> bool:
-    """Whether the volume is bound to the claim, or reserved for one of its name."""
+    """Whether the volume is bound to the claim, or reserved for a claim of that name."""
     reference = volume["spec"].get("claimRef") or {}
     return (
         reference.get("name") == meta.name(claim)
@@ -94,7 +101,7 @@ def belongs_to(volume: Object, claim: Object) -> bool:
 
 
 def bound_to(volume: Object, claim: Object) -> Object:
-    """The volume as it is when it belongs to the claim; the same object if it does already."""
+    """Return the volume with its `claimRef` set to the claim; the same object if it already is."""
     reference = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -122,7 +129,7 @@ def requested(claim: Object) -> Quantity:
 
 
 def mismatch(volume: Object, claim: Object) -> str:
-    """Why the claim cannot have this volume, in upstream's words; empty if it can."""
+    """Return upstream's reason why the claim cannot use this volume; empty if it can."""
     if meta.is_deleting(volume):
         return f'the volume is marked for deletion "{meta.name(volume)}"'
     if capacity(volume) < requested(claim):
@@ -137,7 +144,7 @@ def mismatch(volume: Object, claim: Object) -> str:
 
 
 def same_mode(volume: Object, claim: Object) -> bool:
-    """Whether both are file systems, or both block devices."""
+    """Whether the volume and the claim have the same `volumeMode` (Filesystem or Block)."""
     modes = {obj["spec"].get("volumeMode") or "Filesystem" for obj in (volume, claim)}
     return len(modes) == 1
 
@@ -153,9 +160,9 @@ def _has_access_modes(volume: Object, claim: Object) -> bool:
 def best_match(
     claim: Object, volumes: Iterable[Object], taken: Collection[str] = ()
 ) -> Object | None:
-    """The volume reserved for the claim, else the smallest of those that are free and suit.
+    """Return the volume reserved for the claim, or else the smallest free volume that matches it.
 
-    `taken`: names of volumes that are promised to other claims.
+    `taken` has the names of volumes that are promised to other claims.
     """
     selector = claim["spec"].get("selector")
     wanted = None if selector is None else label_selectors.readable(selector)
@@ -180,7 +187,9 @@ def best_match(
 
 
 def _suffices(volume: Object, claim: Object) -> bool:
-    """What even a volume that a user reserved has to fulfil: the class is not part of it."""
+    """Whether the volume meets the requirements that apply even to a reserved one, which exclude
+    class.
+    """
     return (
         not meta.is_deleting(volume)
         and capacity(volume) >= requested(claim)
@@ -196,7 +205,7 @@ def _is_free(volume: Object) -> bool:
 
 
 def is_reachable(volume: Object, node_name: str, labels: Mapping[str, str]) -> bool:
-    """Whether a node can have the volume, by the volume's node affinity."""
+    """Whether the volume's node affinity allows this node."""
     required = (volume["spec"].get("nodeAffinity") or {}).get("required")
     if required is None:
         return True

@@ -1,4 +1,4 @@
-"""How one object becomes another: patches in three languages, and server-side apply. Pure.
+"""JSON Patch, JSON Merge Patch, strategic merge patch and server-side apply. Pure.
 
-What a patch may be sent to, and what happens to its result, is the API server's business.
+The API server decides which resources accept a patch, and what happens to the result.
 """

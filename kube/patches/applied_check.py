@@ -1,7 +1,7 @@
-"""Check a configuration that is applied against its type, in upstream's words.
+"""Checks a server-side apply configuration against its type, with upstream's messages.
 
-Unlike other writes it may leave out what it does not want to own, but everything in it must be
-known, and no item of a list may be there twice.
+Unlike other writes, it may leave out the fields that it does not want to own. But every field in it
+must be known, and no list may have duplicate items.
 """
 
 from collections.abc import Iterator
@@ -31,7 +31,9 @@ _GO_TYPES = {
 
 
 def check(applied: Object, schema: Schema) -> None:
-    """Raise BadRequest that names everything wrong. Values are not included: they may be secret."""
+    """Raise a BadRequest that lists every error. Values are left out, because they may be
+    secret.
+    """
     errors = list(_check(applied, schema.root, schema.find, ""))
     if not errors:
         return

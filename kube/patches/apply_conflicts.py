@@ -1,4 +1,4 @@
-"""What a configuration is refused for: fields that others own with other values."""
+"""Server-side apply conflicts: fields that other managers own with different values."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ _UPDATE = "Update"
 
 @dataclass(frozen=True, slots=True, order=True)
 class FieldConflict:
-    """A field that the configuration would change, and who owns it."""
+    """A field that an apply would change, and the manager that owns it."""
 
     manager: str
     operation: str
@@ -19,13 +19,15 @@ class FieldConflict:
     subresource: str
     api_version: str
     time: str
-    """When the owner last changed one of its fields; empty if unknown."""
+    """The time at which the owner last changed one of its fields; empty if unknown."""
     path: str
-    """`.spec.template.spec.containers[name="web"].image`."""
+    """The field's path, such as `.spec.template.spec.containers[name="web"].image`."""
 
     @property
     def owner(self) -> str:
-        """As messages name the manager. One that applies is the same in every apiVersion."""
+        """The manager as named in messages. Only an Update manager is qualified by its
+        apiVersion.
+        """
         text = f'"{self.manager}"'
         if self.subresource:
             text += f' with subresource "{self.subresource}"'
@@ -33,9 +35,9 @@ class FieldConflict:
 
 
 class ApplyConflict(Conflict):
-    """Other managers own these fields. `force` would take them.
+    """An apply would change fields that other managers own. `force` would take them over.
 
-    Unlike other conflicts it does not go away by reading the object again.
+    Unlike other conflicts, it is not resolved by reading the object again.
     """
 
     def __init__(self, conflicts: Sequence[FieldConflict]) -> None:

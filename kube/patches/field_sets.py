@@ -1,13 +1,13 @@
-"""Sets of fields, in the form in which `managedFields` keeps them: `fieldsV1`.
+"""Operations on field sets in the `fieldsV1` format of `managedFields`.
 
     {"f:spec": {"f:replicas": {}, "f:ports": {'k:{"port":80}': {".": {}, "f:port": {}}}}}
 
-A set is a tree of dicts by path element: `f:` the name of a field or the key of a map, `k:` the
-keys of a list's item, `v:` the value of a set's item, `i:` an index. A path is in the set if its
-node is empty or contains "."; a node without either only leads to others.
+A set is a tree of dicts keyed by path element: `f:` is a field name or map key, `k:` the keys of a
+list item, `v:` the value of a set item, and `i:` an index. A path is in the set if its node is
+empty or contains "."; any other node only leads to deeper paths.
 
-No function here changes what it is given. Results share nodes with it, and are it if nothing has
-changed, so that an unchanged set is found by `is`.
+No function here modifies its arguments. Results share nodes with them, and are the same object if
+nothing changed, so that `is` detects an unchanged set.
 """
 
 from collections.abc import Iterator
@@ -17,7 +17,7 @@ from typing import Any
 import orjson
 
 FieldSet = dict[str, Any]
-"""The empty set is `{}`."""
+"""A tree of path elements. The empty set is `{}`."""
 
 SELF = "."
 EMPTY: FieldSet = {}
@@ -35,19 +35,21 @@ def field_set(*paths: str) -> FieldSet:
 
 
 def key_element(keys: dict[str, Any]) -> str:
-    """Of a list's item by the values of its keys."""
+    """Return the path element of a list item with these key values."""
     return f"k:{orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()}"
 
 
 @lru_cache(maxsize=4096)
 def name_element(key: str, name: str) -> str:
-    """`key_element` of an item with one key, a text: nearly all are, and the same ones again and
-    again: names of containers, types of conditions."""
+    """Return the cached `key_element` of an item with a single string key.
+
+    Nearly all items have one, and the same ones recur: container names, condition types.
+    """
     return key_element({key: name})
 
 
 def value_element(value: Any) -> str:
-    """Of a set's item."""
+    """Return the path element of an item in a list of type set."""
     return f"v:{orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()}"
 
 
@@ -61,7 +63,7 @@ def with_self(node: FieldSet) -> FieldSet:
 
 
 def union(one: FieldSet, other: FieldSet) -> FieldSet:
-    """What is in either."""
+    """Return the fields that are in either set."""
     result = one
     for element, node in other.items():
         mine = one.get(element)
@@ -79,7 +81,7 @@ def union(one: FieldSet, other: FieldSet) -> FieldSet:
 
 
 def without(fields: FieldSet, taken: FieldSet) -> FieldSet:
-    """What is left when `taken` is taken away, with all below where `taken` has a leaf."""
+    """Return `fields` minus `taken`. A leaf in `taken` also removes everything below it."""
     result = fields
     for element, node in taken.items():
         mine = fields.get(element)
@@ -97,7 +99,7 @@ def without(fields: FieldSet, taken: FieldSet) -> FieldSet:
 
 
 def _left(mine: FieldSet, taken: FieldSet) -> FieldSet | None:
-    """A node after taking away; None if nothing is left of it."""
+    """Return the node `mine` minus `taken`, or None if nothing is left."""
     if not taken:
         return None
     if not mine:
@@ -111,7 +113,9 @@ def _left(mine: FieldSet, taken: FieldSet) -> FieldSet | None:
 
 
 def overlap(owned: FieldSet, changed: FieldSet) -> FieldSet:
-    """What is in both. A leaf of `changed` was changed as a whole, even if it is owned in part."""
+    """Return the fields in both sets. A leaf of `changed` overlaps even if it is only partly
+    owned.
+    """
     result: FieldSet = {}
     for element, node in changed.items():
         mine = owned.get(element)
@@ -125,7 +129,9 @@ def overlap(owned: FieldSet, changed: FieldSet) -> FieldSet:
 
 
 def paths(fields: FieldSet, prefix: str = "") -> Iterator[str]:
-    """Every path as messages name it, parents first: `.spec.ports[port=80,protocol="TCP"].name`."""
+    """Yield every path in message format, parents first:
+    `.spec.ports[port=80,protocol="TCP"].name`.
+    """
     nodes = [(prefix + step_text(name), fields[name]) for name in sorted(fields) if name != SELF]
     yield from (path for path, node in nodes if has_self(node))
     for path, node in nodes:
@@ -133,7 +139,7 @@ def paths(fields: FieldSet, prefix: str = "") -> Iterator[str]:
 
 
 def step_text(element: str) -> str:
-    """One step of a path, as messages name it."""
+    """Format one path element for a message."""
     match element[:2]:
         case "f:":
             return f".{element[2:]}"
@@ -148,7 +154,7 @@ def step_text(element: str) -> str:
 
 
 def parse(fields: Any) -> FieldSet:
-    """Bring a set that a client wrote into the one form that is compared here.
+    """Normalize a field set written by a client to the canonical form used here.
 
     Unknown kinds of path elements are left out, as upstream does. Raises ValueError.
     """
@@ -165,7 +171,7 @@ def parse(fields: Any) -> FieldSet:
 
 
 def _parse_element(element: str) -> str | None:
-    """A path element as this module writes it; None if its kind is unknown."""
+    """Return a path element in canonical form, or None if its prefix is unknown."""
     if element[1:2] != ":":
         raise ValueError(f"missing colon: {element}")
     match element[0]:

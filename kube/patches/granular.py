@@ -1,8 +1,8 @@
-"""Which parts of a value are owned one by one, as its type says.
+"""Splits a value into the parts that can have separate field managers, according to its type.
 
-The fields of a struct, the entries of a map, the items of a list of type `map` or `set` have
-owners of their own; everything else is a leaf, which changes as a whole: scalars, what is
-`atomic`, and lists in objects without a type.
+The fields of a struct, the entries of a map, and the items of a list of type `map` or `set` are
+granular: each has its own owners. Everything else is a leaf that changes as a whole: scalars,
+`atomic` values, and lists inside untyped objects.
 """
 
 from collections.abc import Callable, Mapping
@@ -15,10 +15,10 @@ from podling.kube.patches import field_sets
 from podling.kube.schema_table import Field, Find, Form
 
 Convert = Callable[[dict[str, Any], str], "tuple[dict[str, Any], Schema] | None"]
-"""An object in another apiVersion, with its schema there; None if that version is not served."""
+"""Converts an object to another apiVersion, with its schema there; None if that is not served."""
 
 UNTYPED = Field(Form.FREE)
-"""Of fields that no type names: objects are granular, everything in them is a leaf."""
+"""The type of undeclared fields: objects are granular, and all other values are leaves."""
 SCALARS = frozenset((str, int, bool, float))
 """JSON types that are always leaves."""
 _NO_FIELDS: Mapping[str, Field] = {}
@@ -33,7 +33,7 @@ class Schema:
     type_name: str
     find: Find
     convert: "Convert | None" = None
-    """Where it is None, all versions of the kind have the same fields."""
+    """Converts between versions; None if all versions of the kind have the same fields."""
 
     @property
     def root(self) -> Field:
@@ -41,23 +41,23 @@ class Schema:
 
 
 class Duplicates(list[Any]):
-    """The items of a list that have the same keys. They are one leaf."""
+    """List items that share the same keys. Together they count as one leaf."""
 
 
 class Parts(Struct, frozen=True):
-    """A granular value taken apart."""
+    """The separately owned parts of a granular value, with their types."""
 
     values: Mapping[str, Any]
-    """By name, or by path element where `prefix` is empty."""
+    """The parts by field name, or by path element if `prefix` is empty."""
     prefix: str
     fields: Mapping[str, Field]
-    """Those that the type names."""
+    """The types of the declared fields."""
     rest: Field
-    """What all others are."""
+    """The type of all other parts."""
 
 
 def parts(value: Any, field: Field, find: Find) -> Parts | None:
-    """Take a value apart; None of a leaf. Null is an empty object or list."""
+    """Split a value into its parts, or return None for a leaf. Null is an empty object or list."""
     if type(value) in SCALARS:
         return None
     form, map_type = field.form, field.map_type
@@ -81,7 +81,7 @@ def parts(value: Any, field: Field, find: Find) -> Parts | None:
 
 
 def by_element(values: list[Any], field: Field, find: Find) -> dict[str, Any]:
-    """The items of a granular list by path element, duplicates together."""
+    """Return the items of a granular list by path element, with duplicates grouped together."""
     found = elements(values, field, find)
     result = dict(zip(found, values, strict=True))
     if len(result) == len(values):
@@ -114,7 +114,7 @@ def elements(values: list[Any], field: Field, find: Find) -> list[str]:
 
 
 def key_defaults(field: Field, find: Find) -> dict[str, Any]:
-    """The keys of a list's items, each with what it means where it is left out."""
+    """Return the key fields of a list's items, each with its default value."""
     item = field.item
     if item is None or item.form is not _STRUCT:
         return dict.fromkeys(field.list_map_keys)

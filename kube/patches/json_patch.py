@@ -1,14 +1,14 @@
-"""JSON Patch, RFC 6902: add, remove, replace, move, copy, test, in order, all or nothing.
+"""JSON Patch (RFC 6902): add, remove, replace, move, copy and test, applied in order, atomically.
 
     [{"op": "test", "path": "/metadata/labels/app~1v", "value": "1"},
      {"op": "add", "path": "/spec/containers/-", "value": {"name": "c"}}]
 
-Paths are JSON Pointers (RFC 6901): `~1` stands for a slash, `~0` for a tilde, `-` for the place
-after a list's last item.
+Paths are JSON Pointers (RFC 6901): `~1` stands for a slash, `~0` for a tilde, and `-` for the
+position after a list's last item.
 
-Kubernetes takes more than the RFC allows, and clients count on it: a field that an object lacks
-reads as null, so it can be replaced and tested for; a missing `value` is null; a negative index
-counts from the end. Source: gopkg.in/evanphx/json-patch.v4.
+Kubernetes accepts more than the RFC allows, and clients rely on that. A missing field reads as
+null, so it can be replaced and tested; a missing `value` is null; and a negative index counts from
+the end. Source: gopkg.in/evanphx/json-patch.v4.
 """
 
 import re
@@ -21,9 +21,11 @@ from podling.kube.encoding import strict_json
 from podling.kube.objects.meta import Object
 
 MAX_OPERATIONS = 10_000
-"""As many as kube-apiserver takes."""
+"""Most operations allowed in one patch, as in kube-apiserver."""
 MAX_COPIED_BYTES = 3 * 1024 * 1024
-"""All `copy` operations of a patch together: a few of them could otherwise fill any memory."""
+"""Most bytes that all `copy` operations of a patch may copy; a few could otherwise exhaust
+memory.
+"""
 _MAX_DEPTH = 128
 _INDEX = re.compile(r"[+-]?[0-9]{1,9}")
 
@@ -33,13 +35,14 @@ class JsonPatchError(ValueError):
 
 
 class JsonPatchTestFailed(JsonPatchError):
-    """A `test` operation found something else."""
+    """A `test` operation found a different value."""
 
 
 def apply(doc: Mapping[str, Any], patch: Any) -> Object:
-    """A new document; the old one is not changed, and unchanged parts are shared with it.
+    """Return the patched document. The original is not modified, and shares unchanged parts with
+    it.
 
-    Raises JsonPatchError; the text names the operation.
+    Raises JsonPatchError, whose message names the operation.
     """
     if not isinstance(patch, list):
         raise JsonPatchError("a JSON patch must be a list of operations")
@@ -96,7 +99,7 @@ def _pointer(operation: Mapping[str, Any], name: str) -> list[str]:
     """The decoded steps of a JSON Pointer; none for the whole document."""
     text = operation.get(name)
     if not isinstance(text, str):
-        raise JsonPatchError(f"{name!r} is missing or not a text")
+        raise JsonPatchError(f"{name!r} is missing or not a string")
     if text and not text.startswith("/"):
         raise JsonPatchError(f"{name!r} must be empty or begin with a slash: {text!r}")
     steps = text.split("/")[1:]
@@ -106,7 +109,7 @@ def _pointer(operation: Mapping[str, Any], name: str) -> list[str]:
 
 
 def _get(doc: Any, path: Sequence[str]) -> Any:
-    """None where only the last step is missing, and names a field."""
+    """Return the value at `path`, or None if only its last step, an object field, is missing."""
     for number, step in enumerate(path, 1):
         if number == len(path) and isinstance(doc, dict):
             return doc.get(step)
@@ -115,7 +118,7 @@ def _get(doc: Any, path: Sequence[str]) -> Any:
 
 
 def _key(at: Any, step: str, path: Sequence[str]) -> Any:
-    """What the container `at` calls the existing place that `step` names."""
+    """Return the existing key or index that `step` names in the container `at`."""
     if isinstance(at, dict) and step in at:
         return step
     if isinstance(at, list) and step != "-":
@@ -126,7 +129,9 @@ def _key(at: Any, step: str, path: Sequence[str]) -> Any:
 
 
 def _index(step: str, places: int) -> int:
-    """Counted from the first of so many places; it may lie outside them."""
+    """Parse a list index; a negative one counts back from `places`. The result may be out of
+    range.
+    """
     if not _INDEX.fullmatch(step):
         raise JsonPatchError(f"{step!r} is not a list index")
     index = int(step)
@@ -134,7 +139,7 @@ def _index(step: str, places: int) -> int:
 
 
 def _edit(at: Any, path: Sequence[str], change: Callable[[Any, str], Any]) -> Any:
-    """A copy of `at` in which the container of the path's last step has been changed."""
+    """Return a copy of `at` with `change` applied to the container of the path's last step."""
     if len(path) == 1:
         return change(at, path[0])
     key = _key(at, path[0], path)
@@ -181,7 +186,7 @@ def _remove(doc: Any, path: Sequence[str]) -> Any:
 def _test(doc: Any, path: Sequence[str], expected: Any) -> None:
     found = _get(doc, path)
     if not strict_json.equal(found, expected):
-        raise JsonPatchTestFailed(f"testing {_show(path)} failed: the value there is another")
+        raise JsonPatchTestFailed(f"testing {_show(path)} failed: the value is different")
 
 
 def _size(value: Any) -> int:

@@ -1,8 +1,8 @@
-"""The hand-over from client-side to server-side apply.
+"""Supports the migration from client-side to server-side apply.
 
-`kubectl apply` without `--server-side` keeps what it applied in an annotation. Where kubectl goes
-over to server-side apply, what the annotation claims and the object still has is no conflict; and
-the annotation is kept up to date, so that people can go back.
+`kubectl apply` without `--server-side` records what it applied in an annotation. When kubectl
+switches to server-side apply, fields that the annotation lists and that are unchanged do not
+conflict. The annotation is kept up to date, so that users can switch back.
 """
 
 import orjson
@@ -15,13 +15,13 @@ from podling.kube.patches.granular import Schema
 
 ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 MANAGER = "kubectl"
-"""The only manager that this is done for."""
+"""The only field manager for which the annotation is honored."""
 _ANNOTATIONS_SIZE_MAX = 256 * 1024
-"""Bytes of all annotations of an object."""
+"""Most bytes allowed in all annotations of an object together."""
 
 
 def claimed(live: Object, schema: Schema) -> FieldSet:
-    """What client-side apply has configured and no other client has changed since."""
+    """Return the fields that client-side apply set and that no other client has changed since."""
     try:
         applied = orjson.loads(meta.annotations(live).get(ANNOTATION) or "null")
     except ValueError:
@@ -34,7 +34,7 @@ def claimed(live: Object, schema: Schema) -> FieldSet:
 
 
 def renewed(obj: Object, applied: Object) -> Object:
-    """The object with the annotation that says what is applied now, if it has one at all."""
+    """Return the object with its last-applied annotation updated to `applied`, if it has one."""
     annotations = meta.annotations(obj)
     if not annotations.get(ANNOTATION):
         return obj
@@ -48,7 +48,9 @@ def renewed(obj: Object, applied: Object) -> Object:
 
 
 def _without_annotation(applied: Object) -> Object:
-    """As kubectl writes it: what is applied, without the annotation itself."""
+    """Return the applied configuration without the last-applied annotation, as kubectl records
+    it.
+    """
     metadata = dict(meta.metadata(applied))
     annotations = dict(meta.annotations(applied))
     if annotations.pop(ANNOTATION, None) is None:

@@ -1,8 +1,9 @@
-"""Who owns which field of an object: server-side apply, and what other writes do to ownership.
+"""Field management: server-side apply, and the effect of other writes on field ownership.
 
-Everything here is upstream's documented behaviour, as pure functions. The order in a write: the new
-state is decoded and has its defaults; `apply` made it, or `update` looks at it; then come what the
-server sets, admission and validation, whose changes have no owner; then `settled`, and the store.
+Everything here is upstream's documented behavior, as pure functions. The steps of a write are: the
+new state is decoded and defaulted; `apply` produces it, or `update` records its ownership; the
+server sets its own fields and runs admission and validation, whose changes have no owner; then
+comes `settled`, and then the store.
 """
 
 from msgspec import Struct
@@ -24,9 +25,9 @@ from podling.kube.patches.granular import Schema
 from podling.kube.patches.manager_entries import APPLY, UPDATE, Writer
 
 BEFORE_FIRST_APPLY = "before-first-apply"
-"""Owns what was there when an object without managers was first applied to."""
+"""The manager that owns the existing fields when an object without managers is first applied to."""
 UNKNOWN = "unknown"
-"""A manager that gave no name."""
+"""The manager name used when a client gives none."""
 
 _UNOWNED_METADATA = (
     "name", "namespace", "creationTimestamp", "selfLink", "uid", "clusterName", "generation",
@@ -38,28 +39,30 @@ UNOWNED: FieldSet = {
     "f:kind": EMPTY,
     "f:metadata": {SELF: EMPTY, **{f"f:{name}": EMPTY for name in _UNOWNED_METADATA}},
 }
-"""Fields without managers."""
+"""The fields that no manager ever owns."""
 
 
 class _Difference(Struct, frozen=True):
-    """What a write did, without fields that it may not write or that have no managers."""
+    """The fields that a write changed, excluding those it may not write and those that nobody
+    owns.
+    """
 
     changed: FieldSet
     taken: FieldSet
-    """What other managers no longer own: changed or removed."""
+    """The changed and removed fields, which other managers no longer own."""
 
 
 class _Write:
-    """Two states of an object, compared in each apiVersion that a manager has written in."""
+    """The old and new state of a write, compared in each apiVersion that a manager has used."""
 
     def __init__(self, old: Object, new: Object, schema: Schema, reset: FieldSet) -> None:
         self._old, self._new, self._schema, self._reset = old, new, schema, reset
         self.here = _difference(old, new, schema, reset)
-        """As the request's own version has it."""
+        """The difference in the request's own apiVersion."""
         self._elsewhere: dict[str, _Difference | None] = {}
 
     def seen_by(self, entry: Object) -> _Difference | None:
-        """The difference in the version of an entry; None if that is no longer served."""
+        """Return the difference in an entry's apiVersion, or None if that is no longer served."""
         version = entry["apiVersion"]
         convert = self._schema.convert
         if convert is None or version == self._new["apiVersion"]:
@@ -81,12 +84,12 @@ def update(
     reset: FieldSet = EMPTY,
     empty: Object | None = None,
 ) -> Object:
-    """Give a new state its `managedFields`, after any write that is not an apply.
+    """Return the new state with updated `managedFields`, for any write that is not an apply.
 
-    `old` is None for a create. `now` is in the form of `metav1.Time`. `reset` holds the fields
-    that this resource or subresource does not write, even if the request has them. An object that
-    lost all its entries is not tracked again before the next apply. A create does not own what
-    `empty` has too: the object of its type in which nothing is set.
+    `old` is None for a create. `now` is formatted as a `metav1.Time`. `reset` holds the fields that
+    this resource or subresource does not write, even if the request has them. An object that lost
+    all its entries is not tracked again until the next apply. `empty` is the object of this type
+    with nothing set; a create does not own the fields that it has too.
     """
     entries = manager_entries.given(old, new, subresource)
     new = _without_entries(new)
@@ -98,8 +101,10 @@ def update(
 
 
 def settled(old: Object, new: Object) -> Object:
-    """The old state if a write has changed nothing but times in `managedFields`, because what it
-    changed was undone after `update` or `apply`; else the new one."""
+    """Return `old` if the write changed only timestamps in `managedFields`, or else `new`.
+
+    That happens when the write's changes were undone after `update` or `apply`.
+    """
     if not strict_json.equal(_without_entries(old), _without_entries(new)):
         return new
     entries = manager_entries.of(old), manager_entries.of(new)
@@ -107,7 +112,7 @@ def settled(old: Object, new: Object) -> Object:
 
 
 def _after_update(entries: list[Object], write: _Write, writer: Writer, now: str) -> list[Object]:
-    """The same list if the write changed nothing that is owned."""
+    """Return the entries after an update; the same list if it changed nothing that can be owned."""
     if not write.here.taken:
         return entries
     if not write.here.changed:
@@ -124,7 +129,9 @@ def _after_update(entries: list[Object], write: _Write, writer: Writer, now: str
 
 
 def _renewed(owned: FieldSet, difference: _Difference) -> FieldSet:
-    """What a writer owns after a write: with all it changed, without what it removed."""
+    """Return the fields that a writer owns after a write: plus those changed, minus those
+    removed.
+    """
     fields = field_sets.union(owned, difference.changed)
     if fields is owned and difference.taken is difference.changed:
         return owned  # as nearly always: a controller writes the same fields again
@@ -132,7 +139,7 @@ def _renewed(owned: FieldSet, difference: _Difference) -> FieldSet:
 
 
 def _left_of(entries: list[Object], write: _Write) -> list[Object]:
-    """The entries without what a write took; those that own nothing else are gone."""
+    """Return the entries without the fields that a write took over, dropping those left empty."""
     result = []
     for entry in entries:
         difference = write.seen_by(entry)
@@ -155,14 +162,14 @@ def apply(
     subresource: str = "",
     reset: FieldSet = EMPTY,
 ) -> Object:
-    """Merge what a manager wants to own into an object, or make the object if `live` is None.
+    """Server-side apply: merge a manager's configuration into `live`, or create it if that is None.
 
-    What the manager applied before and leaves out now is removed if no other manager owns it. The
-    result is equal to `live` if nothing has changed, times included. `applied` may have been
-    brought into canonical form before, so that `1000m` is no change of `1`.
+    Fields that the manager applied before and now leaves out are removed unless another manager
+    owns them. If nothing changed, the result equals `live`, including timestamps. `applied` may be
+    canonicalized beforehand, so that `1000m` is not a change from `1`.
 
-    Raises BadRequest if `applied` is not of its type, ApplyConflict if other managers own fields
-    that it changes and `force` is not set.
+    Raises BadRequest if `applied` does not match its type, and ApplyConflict if it changes fields
+    that other managers own and `force` is not set.
     """
     if meta.metadata(applied).get("managedFields") is not None:
         raise BadRequest("metadata.managedFields must be nil")
@@ -199,7 +206,7 @@ def apply(
 def _before_first_apply(
     live: Object, schema: Schema, now: str, writer: Writer, reset: FieldSet
 ) -> list[Object]:
-    """One entry that owns all there is, for an object without managers."""
+    """Return one entry that owns all existing fields of an object without managers."""
     everything = _difference({}, live, schema, reset).changed
     before = Writer(BEFORE_FIRST_APPLY, UPDATE, writer.api_version, writer.subresource)
     return [before.entry(everything, now)] if everything else []
@@ -208,7 +215,7 @@ def _before_first_apply(
 def _refuse_conflicts(
     others: list[Object], write: _Write, live: Object, schema: Schema, manager: str
 ) -> None:
-    """Raise ApplyConflict if other managers own what is changed."""
+    """Raise ApplyConflict if the write changes fields that other managers own."""
     conflicts = [
         (entry, field_sets.overlap(entry["fieldsV1"], difference.changed))
         for entry in others
@@ -235,7 +242,9 @@ def _refuse_conflicts(
 
 
 def _by_manager(conflict: tuple[Object, FieldSet]) -> tuple[str, ...]:
-    """The order in which messages name them: the main resource after its subresources."""
+    """Return the sort key for conflict messages, which list the main resource after its
+    subresources.
+    """
     entry, _ = conflict
     version = entry["apiVersion"] if entry["operation"] == UPDATE else ""
     return entry["manager"], entry["operation"], version, entry.get("subresource", "~")
@@ -252,8 +261,10 @@ def _ownable(fields: FieldSet, reset: FieldSet) -> FieldSet:
 
 
 def _writable(applied: Object, reset: FieldSet) -> Object:
-    """The configuration without fields that are not written here, and without nulls for what the
-    server sets, which typed clients send. Its preconditions hold wherever it is written."""
+    """Return the configuration without the `reset` fields, but with its preconditions.
+
+    Also drops the nulls that typed clients send for server-set metadata.
+    """
     config = _without_values(applied, reset)
     if "metadata" in applied and "metadata" not in config:
         given = meta.metadata(applied)
@@ -267,7 +278,7 @@ def _writable(applied: Object, reset: FieldSet) -> Object:
 
 
 def _without_values(obj: Object, fields: FieldSet) -> Object:
-    """An object without these fields, which are fields of structs."""
+    """Return a copy of the object without `fields`, which must all be struct fields."""
     result = dict(obj)
     for element, node in fields.items():
         name = element.removeprefix("f:")
@@ -289,7 +300,9 @@ def _without_entries(obj: Object) -> Object:
 
 
 def with_entries(obj: Object, entries: list[Object]) -> Object:
-    """The object with these entries; without the field if there are none."""
+    """Return the object with these `managedFields` entries, or without the field if there are
+    none.
+    """
     if not entries:
         return _without_entries(obj)
     return {**obj, "metadata": {**meta.metadata(obj), "managedFields": entries}}

@@ -1,4 +1,4 @@
-"""The entries of `metadata.managedFields`: who owns which fields of an object.
+"""The entries of `metadata.managedFields`, which record the manager that owns each field.
 
 An entry belongs to a manager, an operation (`Apply`, or `Update` for every other write) and a
 subresource; those of `Update` to an apiVersion too. Entries are never changed in place.
@@ -18,15 +18,15 @@ from podling.kube.patches.field_sets import FieldSet
 APPLY = "Apply"
 UPDATE = "Update"
 UPDATERS_MAX = 10
-"""Entries of `Update` that an object may have; older ones are joined."""
+"""Most `Update` entries that an object may have. Older ones are merged."""
 NAME_SIZE_MAX = 128
-"""Bytes of a manager's name."""
+"""Most bytes allowed in a manager's name."""
 ANCIENT = "ancient-changes"
-"""Owns what the managers did whose entries were joined."""
+"""The manager name of the entry into which the oldest `Update` entries are merged."""
 
 
 class Writer(Struct, frozen=True):
-    """Who writes, and how."""
+    """The field manager, operation, apiVersion and subresource of a write."""
 
     manager: str
     operation: str
@@ -35,7 +35,7 @@ class Writer(Struct, frozen=True):
 
     @property
     def identity(self) -> tuple[str, ...]:
-        """The identity of its entry."""
+        """The values that identify this writer's `managedFields` entry."""
         version = "" if self.operation == APPLY else self.api_version
         return self.manager, self.operation, version, self.subresource
 
@@ -49,7 +49,7 @@ class Writer(Struct, frozen=True):
         )
 
     def entry(self, fields: FieldSet, time: str) -> Object:
-        """`time` is empty if it is unknown."""
+        """Build this writer's `managedFields` entry. `time` is empty if it is unknown."""
         entry: Object = {
             "manager": self.manager,
             "operation": self.operation,
@@ -66,8 +66,7 @@ class Writer(Struct, frozen=True):
 
 
 def manager_name(field_manager: str, user_agent: str) -> str:
-    """Who writes: the request's `fieldManager`, or what its `User-Agent` has before the first
-    slash."""
+    """Return the request's `fieldManager`, or else its `User-Agent` up to the first slash."""
     if field_manager:
         return field_manager
     printable = "".join(filter(str.isprintable, user_agent.partition("/")[0]))
@@ -75,16 +74,16 @@ def manager_name(field_manager: str, user_agent: str) -> str:
 
 
 def of(obj: Mapping[str, Any] | None) -> list[Object]:
-    """The entries of a stored object; not to be changed."""
+    """Return the `managedFields` entries of a stored object. They must not be modified."""
     return (obj and meta.metadata(obj).get("managedFields")) or []
 
 
 def given(old: Object | None, new: Object, subresource: str) -> list[Object]:
-    """The entries that a write starts from.
+    """Return the `managedFields` entries that a write starts from.
 
-    A client may write them itself, but not through a subresource; an empty list, or one empty
-    entry, removes them. What cannot be understood is ignored, and so is a list left out by a client
-    that knows nothing of managers.
+    A client may write them itself, but not through a subresource. An empty list, or one empty
+    entry, removes them. The stored entries are used if the client's are malformed, or are left out
+    by a client that does not know about field management.
     """
     live = of(old)
     written = meta.metadata(new).get("managedFields")
@@ -100,7 +99,7 @@ def given(old: Object | None, new: Object, subresource: str) -> list[Object]:
 
 
 def _parse(entry: Any) -> tuple[tuple[str, ...], Object]:
-    """An entry as this module writes it, after its identity. Raises ValueError."""
+    """Return (identity, normalized entry) for an entry written by a client. Raises ValueError."""
     if type(entry) is not dict or entry.get("operation") not in (APPLY, UPDATE):
         raise ValueError("operation must be `Apply` or `Update`")
     if not entry.get("apiVersion") or entry.get("fieldsType") != "FieldsV1":
@@ -125,7 +124,7 @@ def equal_but_for_times(some: Sequence[Object], others: Sequence[Object]) -> boo
 
 
 def ordered(entries: Iterable[Object]) -> list[Object]:
-    """In the order in which they are stored: who applies first, then by time."""
+    """Sort entries into their stored order: Apply entries first, then by time."""
     return sorted(entries, key=_place)
 
 
@@ -140,8 +139,9 @@ def _place(entry: Object) -> tuple[str, ...]:
 
 
 def capped(entries: Sequence[Object]) -> Sequence[Object]:
-    """Join the oldest entries of `Update`, each with others of its apiVersion, if there are too
-    many. Takes them in order."""
+    """If there are too many `Update` entries, merge the oldest per apiVersion. Input must be
+    sorted.
+    """
     updaters = [entry for entry in entries if entry["operation"] == UPDATE]
     surplus = len(updaters) - UPDATERS_MAX
     if surplus <= 0:

@@ -7,11 +7,11 @@ from podling.kube.objects.meta import Object
 
 
 class MergePatchError(ValueError):
-    """The patch is not one that an object can be merged with."""
+    """The merge patch is not a JSON object, or is nested too deeply."""
 
 
 def apply(doc: Mapping[str, Any], patch: Any) -> Object:
-    """A new document; neither argument is changed, and unchanged parts are shared with them.
+    """Return the patched document. Neither argument is modified; unchanged parts are shared.
 
     Raises MergePatchError.
     """

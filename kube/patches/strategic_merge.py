@@ -37,7 +37,7 @@ class StrategicMergeError(ValueError):
 
 
 def apply(doc: Mapping[str, Any], patch: Any, type_name: str) -> Object:
-    """A new document; neither argument is changed, and unchanged parts are shared with them.
+    """Return the patched document. Neither argument is modified; unchanged parts are shared.
 
     `type_name` is as in `schema.type_of`. Raises StrategicMergeError.
     """
@@ -50,7 +50,7 @@ def apply(doc: Mapping[str, Any], patch: Any, type_name: str) -> Object:
 
 
 def _merge_map(original: Mapping[str, Any], patch: Mapping[str, Any], rule: Field | None) -> Object:
-    """Merge an object of the form `rule` says; None where nothing is known about it."""
+    """Merge a patch into an object. `rule` is the object's type, or None if that is unknown."""
     match patch.get(PATCH):
         case None:
             result = _retained(original, patch)
@@ -74,7 +74,7 @@ def _merge_map(original: Mapping[str, Any], patch: Mapping[str, Any], rule: Fiel
 
 
 def _directive(value: Any) -> Any:
-    """The `$patch` of an object; None of one without, and of any other value."""
+    """Return an object's `$patch` directive; None if it has none or is not an object."""
     return value.get(PATCH) if isinstance(value, dict) else None
 
 
@@ -91,7 +91,7 @@ def _child(rule: Field | None, name: str) -> Field | None:
 
 
 def _merge(original: Any, value: Any, rule: Field | None, order: Any) -> Any:
-    """One field. An original of another type counts as absent."""
+    """Merge the patch of one field. An original of a different type counts as absent."""
     replaces = rule is not None and "replace" in rule.patch_strategies
     if isinstance(value, dict):
         base = original if isinstance(original, dict) and not replaces else {}
@@ -104,7 +104,9 @@ def _merge(original: Any, value: Any, rule: Field | None, order: Any) -> Any:
 
 
 def _retained(original: Mapping[str, Any], patch: Mapping[str, Any]) -> Object:
-    """The original with what `$retainKeys` lets stand."""
+    """Return a copy of the original with only the keys listed in `$retainKeys`, if that is
+    given.
+    """
     keys = patch.get(RETAIN_KEYS)
     if keys is None:
         return dict(original)
@@ -146,7 +148,9 @@ def _delete_values(result: Object, patch: Mapping[str, Any]) -> None:
 
 
 def _new_list(patch: list[Any], rule: Field) -> list[Any]:
-    """With nothing to merge into, items are not matched: port 53 may be there for UDP and TCP."""
+    """Build a list from the patch alone. Items are not matched, so port 53 may be both UDP and
+    TCP.
+    """
     return [_merge(None, item, rule.item, None) for item in patch if _directive(item) is None]
 
 
@@ -170,7 +174,9 @@ def _merge_list(original: list[Any], patch: list[Any], rule: Field, order: Any) 
 
 
 def _directives(patch: list[Any], identify: _Identify) -> tuple[list[Object], bool, set[_Identity]]:
-    """What a patch list adds, whether it replaces the list, and which items it deletes."""
+    """Return the items that a list patch adds, whether it replaces the list, and the items it
+    deletes.
+    """
     additions: list[Object] = []
     replaces = False
     deleted: set[_Identity] = set()
@@ -191,7 +197,7 @@ def _directives(patch: list[Any], identify: _Identify) -> tuple[list[Object], bo
 def _merge_items(
     original: list[Any], patch: list[Object], rule: Field | None, identify: _Identify
 ) -> list[Any]:
-    """Objects with an equal merge key become one; new ones come last."""
+    """Merge the items that have equal merge keys, and append new ones."""
     merged = list(original)
     places: dict[_Identity, int] = {}
     for place, item in enumerate(merged):
@@ -205,18 +211,19 @@ def _merge_items(
 
 
 def _merge_values(original: list[Any], patch: list[Any]) -> list[Any]:
-    """Both lists, each value once."""
+    """Return the union of two lists of scalars."""
     return list({_scalar(value): value for value in [*original, *patch]}.values())
 
 
 def _arrange(
     items: list[Any], wanted: Sequence[_Identity], original: list[Any], identify: _Identify
 ) -> list[Any]:
-    """Put items into order: those the patch names as it wants them, the others as they were.
+    """Order the items: those that the patch names in its order, and the others in their original
+    order.
 
-    The two sequences are merged: an item the patch does not name comes before the next one it names
-    if it did so originally; a named item that is new goes first. So `[c]` on `[a, b, c]` leaves the
-    order alone, and `[new]` on `[a, b]` gives `[new, a, b]`.
+    The two sequences are then merged. An item that the patch does not name comes before the next
+    named one if it did so originally, and a named item that is new goes first. So `[c]` on `[a, b,
+    c]` leaves the order alone, and `[new]` on `[a, b]` gives `[new, a, b]`.
     """
     rank = {identity: place for place, identity in reversed(list(enumerate(wanted)))}
     before = {identify(item): place for place, item in reversed(list(enumerate(original)))}
@@ -238,13 +245,12 @@ def _arrange(
 
 
 def _check_order(found: Sequence[_Identity], order: Sequence[_Identity]) -> None:
-    """The items of a patch must be in its `$setElementOrder`, and in that order."""
+    """Check that the items of a patch appear in its `$setElementOrder`, and in that order."""
     rest = iter(order)
     for identity in found:
         if not any(identity == other for other in rest):
             raise StrategicMergeError(
-                f"{identity[1]!r} in the patch is missing from {ORDER_PREFIX}…, "
-                "or stands elsewhere in it"
+                f"{identity[1]!r} in the patch is missing from {ORDER_PREFIX}…, or is out of order"
             )
 
 
@@ -255,7 +261,7 @@ def _identities(order: Any, identify: _Identify) -> list[_Identity]:
 
 
 def _identifier(rule: Field) -> _Identify:
-    """How two items of a list are matched."""
+    """Return the function that identifies a list's items: by merge key, or else by value."""
     key = rule.patch_merge_key
     if not key:
         return _scalar
@@ -271,13 +277,13 @@ def _identifier(rule: Field) -> _Identify:
 
 
 def _scalar(value: Any) -> _Identity:
-    """Raises StrategicMergeError for an object or a list."""
+    """Return the identity of a scalar item. Raises StrategicMergeError for an object or a list."""
     if isinstance(value, dict | list):
         raise StrategicMergeError("a list of plain values cannot hold objects or lists")
     return _identity(value)
 
 
 def _identity(value: Any) -> _Identity:
-    """Equality that distinguishes true from 1, as JSON does."""
+    """Return a hashable identity for a value that distinguishes true from 1, as JSON does."""
     hashable: Iterable[type] = (str, int, float, bool, type(None))
     return type(value), value if type(value) in hashable else id(value)

@@ -1,8 +1,8 @@
-"""Compare, merge and prune objects by what their types say of ownership.
+"""Compares, merges and prunes objects according to the ownership rules of their types.
 
-These are the rules of structured-merge-diff, which server-side apply stands on. Paths of what was
-compared or configured are sets of fields (`field_sets`); what has an owner of its own is decided by
-`granular`. Nothing that is given is changed; results share what stayed the same.
+These are the rules of structured-merge-diff, on which server-side apply is built. Compared and
+configured paths are field sets (`field_sets`), and `granular` decides which parts have their own
+owner. Arguments are never modified, and results share their unchanged parts.
 """
 
 from collections.abc import Mapping
@@ -26,15 +26,15 @@ _ABSENT: Any = object()
 
 
 class Comparison(NamedTuple):
-    """What differs between two states of an object."""
+    """The fields that differ between two states of an object."""
 
     changed: FieldSet
-    """Added, or with another value."""
+    """The fields that were added or have a different value."""
     removed: FieldSet
 
 
 def compare(old: Object, new: Object, schema: Schema) -> Comparison:
-    """What differs. An object that is new is compared with `{}`."""
+    """Return the changed and removed fields. For a new object, pass `{}` as `old`."""
     changed: FieldSet = {}
     removed: FieldSet = {}
     fields = schema.find(schema.type_name).fields
@@ -89,7 +89,7 @@ def _parts_before(was: Any, value: Any, field: Field, find: Find) -> Mapping[str
 
 
 def _everything(value: Any, field: Field, find: Find) -> FieldSet:
-    """The node of a value that came or went as a whole."""
+    """Return the field set node for a value that was added or removed as a whole."""
     if type(value) in SCALARS:
         return EMPTY
     inner = parts(value, field, find)
@@ -106,15 +106,15 @@ def _everything(value: Any, field: Field, find: Find) -> FieldSet:
 
 
 def configured(applied: Object, schema: Schema) -> FieldSet:
-    """The fields that a configuration claims: its leaves, items and entries of maps.
+    """Return the fields that an apply configuration claims: its leaves, list items and map entries.
 
-    Structs come with their fields and are not claimed themselves, unless they are empty.
+    A struct is not claimed itself, only its fields, unless it is empty.
     """
     return _configured(applied, schema.root, schema.find) or EMPTY
 
 
 def _configured(value: Any, field: Field, find: Find) -> FieldSet | None:
-    """The node of a value; None where nothing is claimed."""
+    """Return the field set node that a value claims, or None if it claims nothing."""
     if type(value) in SCALARS:
         return EMPTY
     inner = parts(value, field, find)
@@ -131,7 +131,7 @@ def _configured(value: Any, field: Field, find: Find) -> FieldSet | None:
 
 
 def merge(live: Object, applied: Object, schema: Schema) -> Object:
-    """The live object with everything that the configuration says. Nothing is removed."""
+    """Return the live object with the applied configuration merged in. Nothing is removed."""
     merged: Object = _merge(live, applied, schema.root, schema.find)
     return merged
 
@@ -148,7 +148,7 @@ def _merge(live: Any, applied: Any, field: Field, find: Find) -> Any:
 
 
 def _merge_values(mine: Parts, theirs: Parts, find: Find) -> dict[str, Any]:
-    """What the configuration has, each merged into its live counterpart."""
+    """Return the parts of the configuration, each merged into its live counterpart."""
     result = {}
     for name, value in theirs.values.items():
         was = _ABSENT if type(value) in SCALARS else mine.values.get(name, _ABSENT)
@@ -159,7 +159,9 @@ def _merge_values(mine: Parts, theirs: Parts, find: Find) -> dict[str, Any]:
 
 
 def _merge_lists(mine: Parts, theirs: Parts, live_order: list[str], find: Find) -> list[Any]:
-    """Items of both lists are in the configuration's order, others stay behind their neighbours."""
+    """Merge two lists. Shared items take the configuration's order; others follow their
+    neighbors.
+    """
     merged = _merge_values(mine, theirs, find)
     waiting = list(reversed(merged))
     shared = [element for element in waiting if element in mine.values]
@@ -178,18 +180,19 @@ def _merge_lists(mine: Parts, theirs: Parts, live_order: list[str], find: Find) 
 
 
 def prune(merged: Object, last: FieldSet, owned: FieldSet, schema: Schema) -> Object:
-    """Remove what a manager applied the last time (`last`) and no manager owns any more.
+    """Remove the fields that a manager applied last time (`last`) and that nobody owns any more.
 
-    `owned` is all that any manager owns now, the new configuration included. A struct without
-    owners goes with all that is in it, defaults included. An owned map or list that loses its
-    last entry becomes null, as upstream: a built-in kind drops it, and a custom one validates it.
+    `owned` is everything that any manager owns now, including the new configuration. A struct
+    without owners is removed with all its contents, including defaults. As upstream, an owned map
+    or list that loses its last entry becomes null: a built-in kind drops it, and a custom kind
+    validates it.
     """
     left: Object = _prune(merged, last, owned, schema.root, schema.find)
     return left
 
 
 def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find) -> Any:
-    """The value with less in it, or itself."""
+    """Return the value without its pruned parts, or the value itself if nothing was pruned."""
     inner = parts(value, field, find)
     if inner is None:
         return value
@@ -223,7 +226,7 @@ def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find
 
 
 def _flat(items: dict[str, Any]) -> list[Any]:
-    """A list again, from its items by path element."""
+    """Turn items keyed by path element back into a list."""
     result: list[Any] = []
     for item in items.values():
         result.extend(item if type(item) is Duplicates else (item,))

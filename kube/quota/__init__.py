@@ -1,4 +1,4 @@
-"""What objects use of a ResourceQuota: the API server refuses by it, a controller adds it up. Pure.
+"""Computes ResourceQuota usage, which the API server enforces and a controller sums up. Pure.
 
 Source: the page "Resource Quotas"; pkg/quota/v1/evaluator/core.
 """

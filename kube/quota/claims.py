@@ -1,4 +1,4 @@
-"""What claims to storage and to devices use."""
+"""Quota evaluators for PersistentVolumeClaims and ResourceClaims."""
 
 from podling.kube import kinds
 from podling.kube.objects import quantity
@@ -13,11 +13,11 @@ _OF_CLASS = ".storageclass.storage.k8s.io/"
 _CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 _DEVICES = ".deviceclass.resource.k8s.io/devices"
 _DEVICES_MAX = 32
-"""What a claim to all devices may get."""
+"""The number of devices charged for a claim that asks for all devices."""
 
 
 class VolumeClaimEvaluator(Evaluator):
-    """Claims and what they ask for, in all and of each storage class."""
+    """Counts PersistentVolumeClaims and their requested storage, in total and per StorageClass."""
 
     def __init__(self) -> None:
         super().__init__(kinds.PERSISTENT_VOLUME_CLAIM, _CLAIMS)
@@ -48,13 +48,13 @@ class VolumeClaimEvaluator(Evaluator):
 
 
 def _allocated(claim: Object) -> Quantity:
-    """What an expansion that is under way has set aside."""
+    """Return the storage that has been allocated for an expansion in progress."""
     amounts = (claim.get("status") or {}).get("allocatedResources") or {}
     return quantity.parse(amounts["storage"]) if "storage" in amounts else ZERO
 
 
 class DeviceClaimEvaluator(Evaluator):
-    """Claims, and the devices of each class that they may get at most."""
+    """Counts ResourceClaims, and the most devices of each class that they may be allocated."""
 
     def __init__(self) -> None:
         super().__init__(kinds.RESOURCE_CLAIM)

@@ -1,4 +1,4 @@
-"""How objects of a kind are counted, and what the kinds that use more than a number do besides."""
+"""The base quota evaluator, which counts objects. Kinds that use other resources extend it."""
 
 from collections.abc import Iterable
 
@@ -17,18 +17,20 @@ ONE = count(1)
 
 
 class Evaluator:
-    """Counts the objects of a kind: `count/deployments.apps`, and by older names."""
+    """Counts the objects of a kind for quotas, as `count/deployments.apps` and under legacy
+    names.
+    """
 
     def __init__(self, kind: Kind, *aliases: str) -> None:
         self.kind = kind
         self._names = frozenset({f"count/{kind.resource}", *aliases})
 
     def matching(self, names: Iterable[str]) -> set[str]:
-        """Those of the resources that objects of this kind may use."""
+        """Return the quota resources among `names` that objects of this kind may use."""
         return {name for name in names if name in self._names or self.uses(name)}
 
     def uses(self, name: str) -> bool:
-        """Whether it is a resource that such objects use, besides their number."""
+        """Whether objects of this kind use the named resource, apart from their object count."""
         return False
 
     def in_scope(self, expression: Object, obj: Object) -> bool:
@@ -40,11 +42,13 @@ class Evaluator:
         return old is None and not subresource
 
     def missing(self, required: Iterable[str], obj: Object) -> str:
-        """What the object has to say and does not, where these resources are limited."""
+        """Return the requests and limits that the `required` quota resources demand but the object
+        omits.
+        """
         return ""
 
     def usage(self, obj: Object, now: float) -> ResourceList:
-        """What the object uses. Raises ValueError."""
+        """Return the object's quota usage. Raises ValueError."""
         return dict.fromkeys(self._names, ONE)
 
     def is_for(self, quota: Object, obj: Object) -> bool:

@@ -1,4 +1,4 @@
-"""Which evaluator is for which kind: those with rules of their own, and counting for all others."""
+"""Chooses the quota evaluator for a kind: a specialized one, or else one that counts objects."""
 
 from podling.kube import kinds
 from podling.kube.kinds import Kind
@@ -13,7 +13,7 @@ _NOT_COUNTED = frozenset({kinds.EVENT.resource, kinds.EVENTS_EVENT.resource})
 
 
 class ServiceEvaluator(Evaluator):
-    """Services, the ports that they have on the nodes, and load balancers."""
+    """Counts Services, their node ports and their load balancers."""
 
     def __init__(self) -> None:
         super().__init__(kinds.SERVICE, "services")
@@ -54,7 +54,7 @@ _SPECIAL = {
 
 
 def evaluator_of(kind: Kind) -> Evaluator | None:
-    """None for kinds that no quota counts."""
+    """Return the kind's quota evaluator, or None if quotas do not count the kind."""
     if not kind.namespaced or kind.resource in _NOT_COUNTED:
         return None
     return _SPECIAL.get(kind.resource) or Evaluator(kind)

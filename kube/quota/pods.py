@@ -1,4 +1,4 @@
-"""What pods use."""
+"""The quota evaluator for pods."""
 
 from collections.abc import Iterable
 
@@ -18,12 +18,15 @@ _DEVICE_CLASS = "deviceclass.resource.kubernetes.io/"
 _DEMANDED = frozenset(
     {"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"}
 )
-"""Where these are limited, each container has to say what it wants of them; upstream's own mistake,
-which it keeps for those who rely on it."""
+"""If a quota limits one of these, every container must specify it. Upstream considers this a
+mistake, and keeps it for compatibility.
+"""
 
 
 class PodEvaluator(Evaluator):
-    """`pods` are those that have not ended, `count/pods` all that there are."""
+    """Computes pods' quota usage. `pods` counts those that have not ended, `count/pods` all of
+    them.
+    """
 
     def __init__(self) -> None:
         super().__init__(kinds.POD)
@@ -70,7 +73,7 @@ class PodEvaluator(Evaluator):
 
 
 def _named(requests: ResourceList, limits: ResourceList) -> ResourceList:
-    """The amounts by the names that quotas have for them."""
+    """Return requests and limits under their quota resource names, such as `requests.cpu`."""
     found: ResourceList = {}
     for name, amount in requests.items():
         if name in _COMPUTE or name.startswith(HUGE_PAGES):
@@ -87,7 +90,9 @@ def _is_foreign(resource: str) -> bool:
 
 
 def _has_ended(pod: Object, now: float) -> bool:
-    """It has, or its node is gone and cannot report it: such a pod is not charged."""
+    """Whether the pod is finished or past its deletion grace period, as on a lost node. It is then
+    free.
+    """
     if (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
         return True
     if not meta.is_deleting(pod):

@@ -1,4 +1,4 @@
-"""Which objects a quota is for."""
+"""ResourceQuota scopes, which select the objects that a quota applies to."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -8,7 +8,9 @@ from podling.kube.objects.meta import Object
 
 
 def expressions(quota: Object) -> list[Object]:
-    """All must hold; a plain scope is one that exists."""
+    """Return a quota's scope expressions, which must all hold. A plain scope becomes an
+    `Exists`.
+    """
     spec = quota.get("spec") or {}
     plain = [{"scopeName": scope, "operator": "Exists"} for scope in spec.get("scopes") or ()]
     return plain + list((spec.get("scopeSelector") or {}).get("matchExpressions") or ())
@@ -34,20 +36,20 @@ def selects_pod(expression: Object, pod: Object) -> bool:
 
 
 def selects_claim(expression: Object, claim: Object) -> bool:
-    """The same of a PersistentVolumeClaim."""
+    """Whether a PersistentVolumeClaim is in the scope that one expression describes."""
     if expression.get("scopeName") != "VolumeAttributesClass":
         return False
     return _selects(expression, attribute_classes(claim))
 
 
 def is_terminating(pod: Object) -> bool:
-    """Whether the pod has only so much time."""
+    """Whether the pod has an `activeDeadlineSeconds`, which puts it in the Terminating scope."""
     deadline = pod["spec"].get("activeDeadlineSeconds")
     return deadline is not None and deadline >= 0
 
 
 def attribute_classes(claim: Object) -> set[str]:
-    """Those that the claim wants, has and is moved to."""
+    """Return the claim's requested, current and target VolumeAttributesClass names."""
     spec, status = claim.get("spec") or {}, claim.get("status") or {}
     modified = status.get("modifyVolumeStatus") or {}
     names = (
@@ -59,7 +61,9 @@ def attribute_classes(claim: Object) -> set[str]:
 
 
 def _selects(expression: Object, names: set[str]) -> bool:
-    """Whether an expression holds for one of the names; without any, as for a missing label."""
+    """Whether an expression holds for one of the names. No names is treated like a missing
+    label.
+    """
     values = set(expression.get("values") or ())
     match expression.get("operator"):
         case "Exists":

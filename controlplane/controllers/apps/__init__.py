@@ -1,1 +1,1 @@
-"""Long-running workloads: ReplicaSet, Deployment, StatefulSet, DaemonSet; budgets."""
+"""Controllers of ReplicaSets, Deployments, StatefulSets, DaemonSets and PodDisruptionBudgets."""

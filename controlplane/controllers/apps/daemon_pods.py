@@ -1,6 +1,7 @@
-"""Which pods a DaemonSet creates and deletes on which nodes; pure.
+"""Decides which pods a DaemonSet creates and deletes on which nodes. Pure.
 
-A daemon's pod is given to its node by the scheduler, which finds the node's name in its affinity.
+The scheduler binds a daemon pod to its node, whose name it finds in the pod's node affinity.
+
 Source: the Kubernetes document "DaemonSet", pkg/controller/daemon.
 """
 
@@ -25,7 +26,7 @@ from podling.kube.objects.node_selection import (
 )
 
 BURST = 250
-"""The most pods that are created or deleted in one go."""
+"""Most pods created or deleted in one sync."""
 FAILED, SUCCEEDED = "FailedDaemonPod", "SucceededDaemonPod"
 NODE_NAME = "metadata.name"
 
@@ -41,23 +42,23 @@ _TOLERATED = (
 
 @dataclass(slots=True)
 class DaemonPlan:
-    """What brings the pods nearer to one on each node that should have one."""
+    """The pods that a DaemonSet should create and delete in one sync."""
 
     create: list[str] = field(default_factory=list)
-    """Names of nodes."""
+    """The names of the nodes to create a pod on."""
     delete: list[Object] = field(default_factory=list)
     ended: list[Object] = field(default_factory=list)
-    """Of those in `delete`: pods that ended by themselves, which Events report."""
+    """The pods in `delete` that finished on their own. Each is reported in an Event."""
 
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """What a DaemonSet makes of one node."""
+    """Whether a DaemonSet should start a pod on one node, and whether an existing pod may stay."""
 
     run: bool
-    """A pod belongs there."""
+    """Whether the node should run a daemon pod."""
     stay: bool
-    """A pod that is there may go on."""
+    """Whether a daemon pod that is already on the node may keep running."""
 
 
 def wanted(daemon_set: Object, node: Object) -> Wanted:
@@ -72,9 +73,9 @@ def wanted(daemon_set: Object, node: Object) -> Wanted:
 
 
 def by_node(pods: Iterable[Object]) -> dict[str, list[Object]]:
-    """The pods of a DaemonSet by the node that each was made for, the oldest first.
+    """Group a DaemonSet's pods by their target node, oldest first.
 
-    One that has ended and is deleted takes no place, however long a finalizer keeps it.
+    A finished pod that is being deleted is left out, however long a finalizer keeps it.
     """
     found: dict[str, list[Object]] = {}
     for pod in sorted(pods, key=pod_state.age_rank):
@@ -84,7 +85,7 @@ def by_node(pods: Iterable[Object]) -> dict[str, list[Object]]:
 
 
 def target(pod: Object) -> str:
-    """The node of a pod, or the one that it was made for."""
+    """Return the node that a daemon pod is bound to, or else the one that its affinity names."""
     if name := pod_state.node_name(pod):
         return name
     affinity = (pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}
@@ -99,7 +100,7 @@ def target(pod: Object) -> str:
 def plan_pods(
     daemon_set: Object, nodes: Sequence[Object], pods: Mapping[str, Sequence[Object]]
 ) -> DaemonPlan:
-    """One pod on each node that should have one, and none elsewhere."""
+    """Plan the creates and deletes that leave one pod on each eligible node, and none elsewhere."""
     plan = DaemonPlan()
     surging = _bounds(daemon_set, len(nodes))[0] > 0
     for node in nodes:
@@ -133,10 +134,11 @@ def plan_update(
     current: str,
     now: float,
 ) -> DaemonPlan:
-    """The next step towards pods of the template whose hash is `current`.
+    """Plan the next step of a rolling update to the template whose hash is `current`.
 
-    Without a surge old pods are deleted, as many as may be unavailable; `plan_pods` replaces them.
-    With one, new pods are created beside old ones, which go when the new ones are available.
+    Without a surge, old pods are deleted, up to `maxUnavailable`, and `plan_pods` replaces them.
+    With a surge, new pods are created beside old ones, which are deleted once the new ones are
+    available.
     """
     plan = DaemonPlan()
     strategy = daemon_set["spec"].get("updateStrategy") or {}
@@ -183,7 +185,7 @@ def plan_status(
     current: str,
     now: float,
 ) -> Object:
-    """The status for these `pods`; `current` is the hash of the template."""
+    """Return the DaemonSet's status for these `pods`. `current` is the hash of its template."""
     old, wait = daemon_set.get("status") or {}, daemon_set["spec"].get("minReadySeconds") or 0
     counts = dict.fromkeys(
         ("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"), 0
@@ -212,7 +214,7 @@ def plan_status(
 
 
 def new_pod(daemon_set: Object, node: str, current: str, name: str) -> Object:
-    """The pod for one node."""
+    """Return the daemon pod to create for one node."""
     pod = pod_from_template(daemon_set, daemon_set["spec"]["template"], name)
     spec = pod["spec"]
     affinity = spec.get("affinity") or {}
@@ -235,7 +237,7 @@ def new_pod(daemon_set: Object, node: str, current: str, name: str) -> Object:
 
 
 def _tolerations(spec: Object) -> list[Object]:
-    """A daemon belongs on nodes that are in trouble, too."""
+    """Return the pod's tolerations plus those that let a daemon run on unhealthy nodes."""
     added = [*_TOLERATED]
     if spec.get("hostNetwork"):
         added.append((taints.NETWORK_UNAVAILABLE, NO_SCHEDULE))
@@ -248,7 +250,7 @@ def _tolerations(spec: Object) -> list[Object]:
 
 
 def _bounds(daemon_set: Object, homes: int) -> tuple[int, int]:
-    """How many pods more than one a node, and how many nodes without one, an update may have."""
+    """Return (maxSurge, maxUnavailable) as numbers of pods, for `homes` eligible nodes."""
     strategy = daemon_set["spec"].get("updateStrategy") or {}
     rolling = strategy.get("rollingUpdate") or {}
     surge = rollout.scaled(rolling.get("maxSurge", 0), homes, math.ceil)

@@ -1,4 +1,4 @@
-"""DaemonSet: a pod on every node that it selects."""
+"""The DaemonSet controller, which runs a pod on every selected node."""
 
 from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.apps import daemon_pods
@@ -17,7 +17,7 @@ from podling.kube.objects.meta import Object
 
 
 class DaemonSetController(Controller):
-    """Reconciles the keys of DaemonSets."""
+    """Creates, deletes and updates the pods of each DaemonSet, and writes its status."""
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(
@@ -34,9 +34,10 @@ class DaemonSetController(Controller):
         self.also(self._nodes, self._concerned)
 
     def _concerned(self, node: Object) -> list[str]:
-        """Every DaemonSet, if the node is new or gone, or has other labels or taints.
+        """Return the keys of all DaemonSets if the node was added or removed, or its labels or
+        taints changed.
 
-        Nodes report every few seconds, which says nothing here.
+        The status updates that nodes send every few seconds are ignored.
         """
         key = meta.key(node)
         before, after = (_facts(one) for one in (self._nodes.previous(key), self._nodes.view(key)))
@@ -109,5 +110,5 @@ class DaemonSetController(Controller):
 
 
 def _facts(node: Object | None) -> object:
-    """What decides about a node's pods."""
+    """Return a node's labels and taints, which decide its daemon pods."""
     return node and (meta.labels(node), (node.get("spec") or {}).get("taints"))

@@ -1,4 +1,4 @@
-"""Deployment: rolls from one template to the next over ReplicaSets."""
+"""The Deployment controller, which rolls out templates by creating and scaling ReplicaSets."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -22,21 +22,23 @@ RECREATE_INDEX = "controllers/recreate"
 
 @dataclass(frozen=True, slots=True)
 class DeploymentPlan:
-    """The next step of a Deployment."""
+    """The ReplicaSets that a Deployment should create, scale and delete in one sync."""
 
     create: Object | None = None
-    """The ReplicaSet of its template, which does not exist yet."""
+    """The ReplicaSet to create for the current template, if it has none yet."""
     scale: tuple[Scale, ...] = ()
     delete: tuple[Object, ...] = ()
     """ReplicaSets beyond the history limit."""
     revision: int = 0
-    """Of the current template; 0 if it has no ReplicaSet and gets none now."""
+    """The revision of the current template; 0 if it has no ReplicaSet and gets none now."""
 
 
 def plan_deployment(
     deployment: Object, replica_sets: Sequence[Object], old_pods_running: bool
 ) -> DeploymentPlan:
-    """`old_pods_running`: pods of other templates than the current one have not ended."""
+    """Plan a Deployment's next step. `old_pods_running` says that pods of old templates still
+    run.
+    """
     new = revisions.find_new(deployment, replica_sets)
     old = [one for one in replica_sets if new is None or meta.uid(one) != meta.uid(new)]
     revision = revisions.next_revision(old)
@@ -71,12 +73,12 @@ def plan_deployment(
 
 
 def _by_recreating(deployment: Object) -> list[str]:
-    """The index RECREATE_INDEX: by namespace, those with the strategy Recreate."""
+    """Index the Deployments with the Recreate strategy by namespace (RECREATE_INDEX)."""
     return [meta.namespace(deployment)] if _recreates(deployment) else []
 
 
 class DeploymentController(Controller):
-    """Reconciles the keys of Deployments."""
+    """Creates, scales and deletes the ReplicaSets of each Deployment, and writes its status."""
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.DEPLOYMENT, owns=(kinds.REPLICA_SET,), workers=workers)
@@ -88,7 +90,9 @@ class DeploymentController(Controller):
         self.also(self._pods, self._waiting_for)
 
     def _waiting_for(self, pod: Object) -> list[str]:
-        """A Deployment that recreates goes on when the last old pod has ended."""
+        """Return the key of the pod's Deployment if it uses Recreate, and so waits for old pods to
+        end.
+        """
         if not self.owners.count_by_index(RECREATE_INDEX, meta.namespace(pod)):
             return []
         controller = meta.controller_of(pod)
@@ -117,7 +121,9 @@ class DeploymentController(Controller):
         return await self._write_status(deployment, replica_sets, progress)
 
     def _old_pods_running(self, deployment: Object, replica_sets: Sequence[Object]) -> bool:
-        """Only matters to the strategy Recreate: a rolling update does not wait for old pods."""
+        """Whether a Recreate Deployment still has unfinished old pods. Always false for a rolling
+        update.
+        """
         if not _recreates(deployment):
             return False
         new = revisions.find_new(deployment, replica_sets)
@@ -131,7 +137,7 @@ class DeploymentController(Controller):
     async def _carry_out(
         self, deployment: Object, replica_sets: Sequence[Object], plan: DeploymentPlan
     ) -> tuple[list[Object], Progress | None]:
-        """Do what the plan says; returns the ReplicaSets as they are then."""
+        """Carry out the plan. Return the resulting ReplicaSets, and any progress to report."""
         now: dict[str, Object] = {meta.uid(one): one for one in replica_sets}
         progress: Progress | None = None
         if plan.create is not None:
@@ -218,7 +224,7 @@ class DeploymentController(Controller):
         self.context.recorder.event(deployment, NORMAL, "ScalingReplicaSet", text)
 
     async def _renew(self, deployment: Object, new: Object, revision: int) -> Object:
-        """Bring what the Deployment says of its current ReplicaSet up to date."""
+        """Update the current ReplicaSet's annotations and `minReadySeconds` from the Deployment."""
         annotations = revisions.annotations_for(deployment, meta.annotations(new), revision)
         wait = deployment["spec"].get("minReadySeconds") or 0
         same_wait = (new["spec"].get("minReadySeconds") or 0) == wait
@@ -243,9 +249,9 @@ class DeploymentController(Controller):
             return  # gone, or another one by now
 
     async def _number(self, deployment: Object, revision: int) -> None:
-        """Write the current revision into the Deployment, for people and for `kubectl rollout`.
+        """Write the revision annotation of the Deployment, for people and for `kubectl rollout`.
 
-        By way of the status, as upstream does: otherwise it would raise the generation.
+        As upstream does, it uses the status subresource, so that the generation does not change.
         """
         if not revision or revisions.revision_of(deployment) == revision:
             return
@@ -277,7 +283,9 @@ class DeploymentController(Controller):
 
 
 def _pause_progress(deployment: Object, new: Object | None) -> Progress | None:
-    """What pausing, resuming or finding a ReplicaSet says about progress."""
+    """Return the Progressing condition caused by pausing, resuming or finding a ReplicaSet, if
+    any.
+    """
     if deployment["spec"].get("progressDeadlineSeconds") is None:
         return None
     listed = (deployment.get("status") or {}).get("conditions") or ()

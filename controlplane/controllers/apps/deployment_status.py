@@ -1,4 +1,4 @@
-"""What a Deployment says about itself: counts, availability, and whether its rollout moves. Pure.
+"""Computes a Deployment's status: replica counts, availability and rollout progress. Pure.
 
 The condition `Progressing` is what `kubectl rollout status` waits for:
 
@@ -31,7 +31,7 @@ PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """A `Progressing` condition that this pass itself gives rise to."""
+    """A `Progressing` condition caused by the current sync itself."""
 
     reason: str
     message: str
@@ -46,7 +46,7 @@ def plan_status(
     progress: Progress | None = None,
     collisions: int | None = None,
 ) -> Object:
-    """The status that is true of these ReplicaSets."""
+    """Return the Deployment's status, given its new and old ReplicaSets."""
     everything = [*([new] if new else []), *old]
     before = deployment.get("status") or {}
     counts = _counts(deployment, new, everything)
@@ -68,7 +68,7 @@ def plan_status(
 
 
 def seconds_to_deadline(deployment: Object, status: Object, now: float) -> float | None:
-    """When to look again whether a rollout that stands still has missed its deadline."""
+    """Return the seconds until the rollout's progress deadline, or None if no deadline applies."""
     deadline = deployment["spec"].get("progressDeadlineSeconds")
     condition = conditions.find(status.get("conditions"), PROGRESSING)
     if deadline is None or condition is None or is_complete(deployment, status):
@@ -79,7 +79,9 @@ def seconds_to_deadline(deployment: Object, status: Object, now: float) -> float
 
 
 def is_complete(deployment: Object, status: Object) -> bool:
-    """All pods there should be are of the current template and available, and no others exist."""
+    """Whether the rollout is complete: all desired pods are updated and available, and no others
+    exist.
+    """
     wanted = deployment["spec"].get("replicas", 1)
     return all(
         status.get(field, 0) == wanted
@@ -150,7 +152,7 @@ def _progressing(
 
 
 def _renew(listed: list[Object], reason: str, message: str, now: float) -> list[Object]:
-    """Every progress restarts the deadline, also with the same reason."""
+    """Set Progressing with a new `lastUpdateTime`, because any progress restarts the deadline."""
     updated = {"lastUpdateTime": timestamps.format_time(now)}
     return conditions.set_condition(
         listed, PROGRESSING, "True", reason, message, now, extra=updated
@@ -181,7 +183,9 @@ def _last_update(condition: Mapping[str, Any]) -> float:
 def _failures(
     new: Object | None, everything: Sequence[Object], listed: list[Object]
 ) -> list[Object]:
-    """Repeat what keeps a ReplicaSet from making pods, the new one's trouble first."""
+    """Copy a ReplicaSet's ReplicaFailure condition to the Deployment, preferring the new
+    ReplicaSet's.
+    """
     kept = [condition for condition in listed if condition.get("type") != REPLICA_FAILURE]
     for one in everything:
         status = one.get("status") or {}

@@ -1,4 +1,4 @@
-"""PodDisruptionBudget: how many pods may be evicted now.
+"""The disruption controller, which computes how many pods each PodDisruptionBudget lets be evicted.
 
 Source: the Kubernetes document "Disruptions", pkg/controller/disruption.
 """
@@ -21,22 +21,23 @@ from podling.kube.objects.label_selectors import SelectorError
 from podling.kube.objects.meta import Object
 
 DELETION_SECONDS = 120.0
-"""How long an evicted pod may take to go before it counts again."""
+"""Seconds after which an evicted pod that has not been deleted counts as healthy again."""
 SCALED = (kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.STATEFUL_SET, kinds.DEPLOYMENT)
 
 
 @dataclass(frozen=True, slots=True)
 class Scale:
-    """How many pods a controller is to have."""
+    """The UID of a workload and its desired number of replicas."""
 
     uid: str
     replicas: int
 
 
 def plan_status(budget: Object, pods: Sequence[Object], expected: int | None, now: float) -> Object:
-    """The status of `budget`, which selects `pods`.
+    """Return the status of `budget`, which selects `pods`.
 
-    `expected`: pods that their controllers are to have; None if that does not matter.
+    `expected` is the desired replicas of the pods' controllers, or None if the budget does not use
+    it.
     """
     spec, old = budget["spec"], budget.get("status") or {}
     count = len(pods) if expected is None else expected
@@ -66,13 +67,17 @@ def plan_status(budget: Object, pods: Sequence[Object], expected: int | None, no
 
 
 def counts_scale(budget: Object) -> bool:
-    """Whether the budget is a share of what controllers are to have, rather than of what is."""
+    """Whether the budget is relative to the controllers' desired replicas rather than to existing
+    pods.
+    """
     spec = budget["spec"]
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
 
 def _disrupted(pods: Sequence[Object], marked: Mapping[str, str], now: float) -> dict[str, str]:
-    """Pods that an eviction is about to delete."""
+    """Return the `disruptedPods` entries that still apply: pods that an eviction is about to
+    delete.
+    """
     alive = {meta.name(pod) for pod in pods if not meta.is_deleting(pod)}
     return {
         name: time
@@ -82,7 +87,7 @@ def _disrupted(pods: Sequence[Object], marked: Mapping[str, str], now: float) ->
 
 
 class DisruptionController(Controller):
-    """Reconciles the keys of PodDisruptionBudgets."""
+    """Keeps the status of each PodDisruptionBudget up to date."""
 
     def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
         super().__init__(context, kinds.POD_DISRUPTION_BUDGET, workers=workers)
@@ -128,7 +133,7 @@ class DisruptionController(Controller):
         return RequeueAfter(min(due)) if due else DONE
 
     async def _expected(self, budget: Object, pods: Sequence[Object]) -> int:
-        """The sum of what the pods' controllers are to have."""
+        """Return the sum of the desired replicas of the pods' controllers."""
         scales: dict[str, int] = {}
         unmanaged = False
         for pod in pods:
@@ -148,7 +153,9 @@ class DisruptionController(Controller):
         return sum(scales.values())
 
     async def _scale(self, reference: Object, namespace: str) -> Scale:
-        """Of a ReplicaSet's Deployment, of one of `SCALED`, or by the subresource `scale`."""
+        """Return a pod controller's scale: its Deployment's, its own, or from its `scale`
+        subresource.
+        """
         kind = self._served.find(reference["apiVersion"], reference["kind"])
         if kind is None:
             text = f"found no controllers for pods of {reference['kind']} {reference['name']}"
@@ -167,7 +174,7 @@ class DisruptionController(Controller):
         return Scale(meta.uid(owner), (scale.get("spec") or {}).get("replicas", 0))
 
     async def _fail(self, budget: Object, why: str, now: float) -> None:
-        """Allow no disruption while it is not known how many pods there should be."""
+        """Allow no disruptions, because the expected number of pods cannot be determined."""
         status = {**(budget.get("status") or {}), "disruptionsAllowed": 0}
         status["conditions"] = disruption.with_allowed(
             status,

@@ -1,4 +1,4 @@
-"""Failed pods are replaced with back-off, so that a node does not reject them in a hot loop.
+"""Delays replacing failed pods, so that a node does not reject them in a hot loop.
 
 Upstream does so for DaemonSets only.
 """
@@ -14,7 +14,9 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 RETRY_FIRST, RETRY_CAP = 1.0, 900.0
-"""Seconds until a pod that failed is replaced, growing while its successors fail."""
+"""First and longest delay, in seconds, before a failed pod is replaced. It grows with each
+failure.
+"""
 
 
 @dataclass(slots=True)
@@ -22,21 +24,23 @@ class _Retry:
     generation: int
     backoff: Backoff
     due: float
-    """From then on the next failed pod may be replaced, by the loop's clock."""
+    """The event loop time from which the next failed pod may be replaced."""
 
 
 class FailedPods:
-    """For owners that delete a failed pod before they create its successor."""
+    """Backoff for owners that delete a failed pod before they create its replacement."""
 
     def __init__(self, rng: Random, place_of: Callable[[Object], str]) -> None:
-        """`place_of`: what a pod and its successors have in common, such as their node."""
+        """`place_of` returns what a pod shares with its replacements, such as their node."""
         self._rng = rng
         self._place_of = place_of
         self._retries: dict[str, dict[str, _Retry]] = {}
-        """By key of the owner and place of the pod."""
+        """The backoff state, by the owner's key and then by the result of `place_of`."""
 
     def postpone(self, owner: Object, delete: list[Object]) -> float:
-        """Take the pods out of `delete` that are not due; returns the seconds until the next is."""
+        """Remove failed pods that are still in backoff from `delete`; return the seconds until one
+        is due.
+        """
         now, waits = asyncio.get_running_loop().time(), []
         retries = self._retries.setdefault(meta.key(owner), {})
         for pod in [one for one in delete if pod_state.phase(one) == "Failed"]:
@@ -53,5 +57,5 @@ class FailedPods:
         return min(waits, default=0.0)
 
     def forget(self, key: str) -> None:
-        """That owner is gone."""
+        """Drop the backoff state of a deleted owner."""
         self._retries.pop(key, None)

@@ -1,4 +1,4 @@
-"""ControllerRevisions: the templates that a DaemonSet or StatefulSet had, numbered. `plan` is pure.
+"""Manages ControllerRevisions, the numbered past templates of a DaemonSet or StatefulSet.
 
     template A          web-5d8 revision 1
     template B          web-5d8 revision 1, web-7c4 revision 2
@@ -24,22 +24,25 @@ from podling.kube.objects.errors import AlreadyExists, NotFound
 from podling.kube.objects.meta import Object
 
 POD_HASH_LABEL = "controller-revision-hash"
-"""Of a pod: which revision it is of."""
+"""The pod label that identifies the pod's ControllerRevision."""
 DEFAULT_LIMIT = 10
 
 
 @dataclass(frozen=True, slots=True)
 class HistoryPlan:
-    """What makes the newest revision the one of the owner's template."""
+    """The write, if any, that makes the owner's current template its newest ControllerRevision."""
 
     create: Object | None = None
     renumber: Object | None = None
-    """An older revision with its new number: the template is back."""
+    """An older revision with its new, highest number, because its template is in use again."""
     current: Object | None = None
 
 
 def plan(owner: Object, revisions: Sequence[Object], hash_label: str) -> HistoryPlan:
-    """`revisions` are those of `owner`; `hash_label` is the label that has the hash of each."""
+    """Decide, purely, how to record the owner's template in its `revisions`.
+
+    `hash_label` is the label that holds each revision's hash.
+    """
     data = template_patch(owner)
     newest = max((one["revision"] for one in revisions), default=0)
     same = [one for one in revisions if one.get("data") == data]
@@ -68,7 +71,9 @@ def template_patch(owner: Object) -> Object:
 def expired(
     owner: Object, revisions: Iterable[Object], live: Iterable[Object | None]
 ) -> list[Object]:
-    """The oldest revisions beyond the owner's limit; `live` ones do not count."""
+    """Return the oldest revisions beyond the owner's history limit. Those in `live` do not
+    count.
+    """
     used = {meta.name(one) for one in live if one is not None}
     idle = sorted(
         (one for one in revisions if meta.name(one) not in used),
@@ -100,10 +105,10 @@ def _new(owner: Object, data: Object, revision: int, hash_label: str) -> Object:
 
 @dataclass(frozen=True, slots=True)
 class Revisions:
-    """Those of one owner."""
+    """The ControllerRevisions of one owner."""
 
     current: Object
-    """Of its template."""
+    """The revision of the owner's current template."""
     all: tuple[Object, ...]
 
     def named(self, name: str) -> Object | None:
@@ -111,7 +116,7 @@ class Revisions:
 
 
 class History:
-    """Keeps the revisions of the owners of one kind."""
+    """Creates, renumbers and deletes the ControllerRevisions of the owners of one kind."""
 
     def __init__(self, context: ControllerContext, kind: Kind, hash_label: str) -> None:
         self._client = context.client
@@ -121,9 +126,9 @@ class History:
         self._revisions.add_index(CONTROLLER_INDEX, by_controller)
 
     async def sync(self, owner: Object) -> Revisions:
-        """Number the owner's template; returns all revisions.
+        """Record the owner's template as its newest revision, and return all of its revisions.
 
-        Raises AlreadyExists after a collision of hashes, which was counted: the next try has
+        Raises AlreadyExists after a hash collision. The collision is counted, so a retry uses
         another name.
         """
         known = await adoption.claim_children(self._client, self._kind, owner, self._revisions)
@@ -140,7 +145,7 @@ class History:
     async def truncate(
         self, owner: Object, revisions: Revisions, live: Iterable[Object | None]
     ) -> Revisions:
-        """Delete the oldest beyond the owner's limit, but none that is `live`."""
+        """Delete the oldest revisions beyond the owner's history limit, except those in `live`."""
         gone = expired(owner, revisions.all, (revisions.current, *live))
         for one in gone:
             try:

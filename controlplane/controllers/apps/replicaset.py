@@ -1,4 +1,4 @@
-"""ReplicaSet and ReplicationController: keep a number of pods of one template."""
+"""The ReplicaSet and ReplicationController controller, which keeps a number of identical pods."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,17 +16,17 @@ from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
 
 BURST = 500
-"""The most pods that are created or deleted in one go."""
+"""Most pods created or deleted in one sync."""
 
 BACKOFF_CAP = 300.0
-"""Seconds between pods that keep failing."""
+"""Longest delay, in seconds, before replacing pods that keep failing."""
 
 REPLICA_FAILURE = "ReplicaFailure"
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaSetPlan:
-    """What brings the number of pods nearer to what it should be."""
+    """The pods that a ReplicaSet should create or delete in one sync."""
 
     create: int = 0
     delete: tuple[Object, ...] = ()
@@ -37,7 +37,9 @@ class ReplicaSetPlan:
 def plan_replica_set(
     replica_set: Object, mine: Sequence[Object], related: Sequence[Object], now: float
 ) -> ReplicaSetPlan:
-    """`mine` are the pods of this one, `related` those of the whole workload."""
+    """Plan a ReplicaSet's next step. `mine` are its own pods, `related` those of the whole
+    workload.
+    """
     if meta.is_deleting(replica_set):
         return ReplicaSetPlan()
     active = [pod for pod in mine if pod_state.is_active(pod)]
@@ -53,10 +55,10 @@ def plan_replica_set(
 
 
 def _back_off(mine: Sequence[Object], missing: int, now: float) -> float:
-    """Seconds to wait where pods fail as soon as they are created, as those that a node rejects.
+    """Return the seconds to wait if pods fail right after creation, as when a node rejects them.
 
-    It doubles with each round of failures, and counts from the creation of the last failed pod:
-    one that had run for a while is replaced immediately. Upstream does not wait at all.
+    The delay doubles with each round of failures and counts from the creation of the last failed
+    pod, so a pod that had run for a while is replaced immediately. Upstream does not wait at all.
     """
     failed = [pod for pod in mine if pod_state.phase(pod) == "Failed" and not meta.is_deleting(pod)]
     rounds = len(failed) // missing
@@ -69,7 +71,9 @@ def _back_off(mine: Sequence[Object], missing: int, now: float) -> float:
 def plan_status(
     replica_set: Object, mine: Sequence[Object], failure: tuple[str, str] | None, now: float
 ) -> Object:
-    """The status for the pods `mine`; `failure` is (reason, message) of this pass."""
+    """Return the ReplicaSet's status for its pods `mine`. `failure` is this sync's (reason,
+    message).
+    """
     spec, old = replica_set["spec"], replica_set.get("status") or {}
     active = [pod for pod in mine if pod_state.is_active(pod)]
     template_labels = meta.labels(spec["template"])
@@ -95,7 +99,7 @@ def plan_status(
 
 
 def next_availability(replica_set: Object, mine: Sequence[Object], now: float) -> float | None:
-    """Seconds until a ready pod becomes available, if one is on its way."""
+    """Return the seconds until the next ready pod becomes available, or None if none is waiting."""
     wait = replica_set["spec"].get("minReadySeconds") or 0
     times = (pod_state.available_in(pod, wait, now) for pod in mine if pod_state.is_active(pod))
     return min((seconds for seconds in times if seconds), default=None)
@@ -115,7 +119,9 @@ def _conditions(old: list[Object], failure: tuple[str, str] | None, now: float) 
 
 
 class ReplicaSetController(Controller):
-    """Reconciles the keys of ReplicaSets or of ReplicationControllers, which are the same."""
+    """Creates and deletes the pods of each ReplicaSet, or ReplicationController, and writes its
+    status.
+    """
 
     def __init__(
         self, context: ControllerContext, workers: int, kind: Kind = kinds.REPLICA_SET

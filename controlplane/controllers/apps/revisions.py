@@ -1,4 +1,4 @@
-"""Revisions of a Deployment: which ReplicaSet is the template's, and what number it has. Pure.
+"""Finds the ReplicaSet of a Deployment's template, and numbers its revisions. Pure.
 
 Every template that a Deployment ever had (up to its history limit) is a ReplicaSet, and the number
 in the annotation `deployment.kubernetes.io/revision` orders them. Rolling back means writing an old
@@ -43,9 +43,9 @@ _NOT_COPIED = frozenset(
 
 
 def template_hash(template: Object, collisions: int) -> str:
-    """The pod-template-hash, in the names and labels of ReplicaSets.
+    """Return the pod-template-hash used in the names and labels of ReplicaSets.
 
-    `collisions` counts how often a name was taken by something else.
+    `collisions` is the number of times that the name was already taken.
     """
     text = orjson.dumps(template, option=orjson.OPT_SORT_KEYS) + str(collisions).encode()
     number = int.from_bytes(hashlib.sha256(text).digest()[:4], "big")
@@ -53,7 +53,7 @@ def template_hash(template: Object, collisions: int) -> str:
 
 
 def has_template(replica_set: Object, template: Object) -> bool:
-    """Whether a ReplicaSet is of this template, but for the label that the hash adds."""
+    """Whether a ReplicaSet has this template, ignoring the pod-template-hash label."""
     own, wanted = _without_hash(replica_set["spec"]["template"]), _without_hash(template)
     return own == wanted or pod_templates.are_equivalent(own, wanted)
 
@@ -69,7 +69,9 @@ def _without_hash(template: Object) -> Object:
 
 
 def find_new(deployment: Object, replica_sets: Iterable[Object]) -> Object | None:
-    """The ReplicaSet of the current template: of several, the oldest."""
+    """Return the ReplicaSet of the Deployment's current template; the oldest if there are
+    several.
+    """
     template = deployment["spec"]["template"]
     every, exact = list(replica_sets), _without_hash(template)
     # Nearly always one is equal, which saves normalizing all the old ones.
@@ -79,7 +81,7 @@ def find_new(deployment: Object, replica_sets: Iterable[Object]) -> Object | Non
 
 
 def age_order(obj: Object) -> tuple[str, str]:
-    """Sorts the oldest first."""
+    """Return a sort key that puts the oldest object first."""
     return meta.metadata(obj).get("creationTimestamp") or "", meta.name(obj)
 
 
@@ -91,16 +93,16 @@ def revision_of(obj: Object) -> int:
 
 
 def next_revision(old: Sequence[Object]) -> int:
-    """The number of the current template, given all the others."""
+    """Return the revision number for the current template, given the old ReplicaSets."""
     return max(map(revision_of, old), default=0) + 1
 
 
 def annotations_for(
     deployment: Object, current: Mapping[str, str], revision: int
 ) -> dict[str, str]:
-    """The annotations of the current ReplicaSet: the Deployment's own, and its revision.
+    """Return the current ReplicaSet's annotations: the Deployment's own, plus the revision.
 
-    A number that it had before is kept in the history.
+    A previous revision number is kept in the revision-history annotation.
     """
     wanted = dict(current)
     for name, value in meta.annotations(deployment).items():
@@ -123,7 +125,9 @@ def _append(history: str, revision: str) -> str:
 
 
 def sizes(desired: int, maximum: int) -> dict[str, str]:
-    """The annotations that remember which size of the Deployment a ReplicaSet was scaled for."""
+    """Return the annotations that record the Deployment's size when a ReplicaSet was last
+    scaled.
+    """
     return {DESIRED_REPLICAS: str(desired), MAX_REPLICAS: str(maximum)}
 
 
@@ -144,7 +148,7 @@ def _number(replica_set: Object, annotation: str) -> int | None:
 def new_replica_set(
     deployment: Object, replicas: int, maximum: int, revision: int, collisions: int
 ) -> Object:
-    """The ReplicaSet of a template that had none, as it is to be created."""
+    """Return the ReplicaSet to create for a template that has none."""
     spec = deployment["spec"]
     digest = template_hash(spec["template"], collisions)
     template = {**spec["template"], "metadata": dict(meta.metadata(spec["template"]))}
@@ -175,7 +179,7 @@ def new_replica_set(
 
 
 def expired(deployment: Object, old: Sequence[Object]) -> list[Object]:
-    """Old ReplicaSets beyond the history limit that are empty, the oldest revision first."""
+    """Return the old, empty ReplicaSets beyond the history limit, oldest revision first."""
     limit = deployment["spec"].get("revisionHistoryLimit")
     if limit is None:
         return []

@@ -1,4 +1,4 @@
-"""How the ReplicaSets of a Deployment are scaled: by a rollout, or by a change of size. Pure.
+"""Decides how a rollout or a resize scales a Deployment's ReplicaSets. Pure.
 
 A step never lets the number of pods exceed `replicas + maxSurge`, nor the number of available ones
 fall below `replicas - maxUnavailable`. Worked example, 4 replicas, surge 1, unavailable 1, from
@@ -27,7 +27,7 @@ RECREATE, ROLLING_UPDATE = "Recreate", "RollingUpdate"
 
 @dataclass(frozen=True, slots=True)
 class Scale:
-    """Give a ReplicaSet this many replicas."""
+    """An instruction to scale a ReplicaSet to `replicas`."""
 
     replica_set: Object
     replicas: int
@@ -39,7 +39,7 @@ class Scale:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """A Deployment's size and how far a rollout may stray from it, in pods."""
+    """A Deployment's replicas, maxSurge and maxUnavailable, as numbers of pods."""
 
     replicas: int
     surge: int
@@ -55,7 +55,9 @@ class Limits:
 
 
 def limits(deployment: Object) -> Limits:
-    """Percentages round in favour of moving: surge up, unavailable down, but never both to 0."""
+    """Return a Deployment's limits. Surge rounds up and unavailable down, but they are never both
+    0.
+    """
     spec = deployment["spec"]
     replicas = spec.get("replicas", 1)
     strategy = spec.get("strategy") or {}
@@ -70,7 +72,7 @@ def limits(deployment: Object) -> Limits:
 
 
 def scaled(value: Any, replicas: int, round_: Callable[[float], int]) -> int:
-    """A number of pods, which is written as one or as a percentage of `replicas`."""
+    """Resolve a value that is either a number of pods or a percentage of `replicas`."""
     if isinstance(value, str):
         return round_(int(value.removesuffix("%")) * replicas / 100)
     return int(value)
@@ -85,7 +87,7 @@ def available(replica_set: Object) -> int:
 
 
 def pods(replica_set: Object) -> int:
-    """As last counted, which may be more than there should be."""
+    """Return a ReplicaSet's last reported number of pods, which may exceed its desired replicas."""
     return int((replica_set.get("status") or {}).get("replicas", 0))
 
 
@@ -98,7 +100,9 @@ def active(replica_sets: Sequence[Object]) -> list[Object]:
 
 
 def new_size(deployment: Object, new: Object | None, old: Sequence[Object]) -> int:
-    """How many replicas the new ReplicaSet may have now; None: it has yet to be created."""
+    """Return the replicas that the new ReplicaSet may have now. `new` is None if it does not exist
+    yet.
+    """
     bounds = limits(deployment)
     current = 0 if new is None else size(new)
     if (deployment["spec"].get("strategy") or {}).get("type") == RECREATE:
@@ -110,7 +114,9 @@ def new_size(deployment: Object, new: Object | None, old: Sequence[Object]) -> i
 
 
 def plan_rolling(deployment: Object, new: Object, old: Sequence[Object]) -> list[Scale]:
-    """One step of a rolling update: first the new ReplicaSet, and if it stays, the old ones."""
+    """Plan one step of a rolling update: scale the new ReplicaSet, or if it needs none, the old
+    ones.
+    """
     wanted = new_size(deployment, new, old)
     if wanted != size(new):
         return [Scale(new, wanted)]
@@ -149,7 +155,7 @@ def is_resized(deployment: Object, replica_sets: Sequence[Object]) -> bool:
 
 
 def plan_resize(deployment: Object, new: Object | None, old: Sequence[Object]) -> list[Scale]:
-    """A new size, or a paused Deployment: all ReplicaSets grow or shrink in proportion."""
+    """Plan proportional scaling of all ReplicaSets, for a resized or paused Deployment."""
     bounds = limits(deployment)
     everything = [*([new] if new else []), *old]
     only = _active_or_latest(new, old)
@@ -163,7 +169,7 @@ def plan_resize(deployment: Object, new: Object | None, old: Sequence[Object]) -
 
 
 def _active_or_latest(new: Object | None, old: Sequence[Object]) -> Object | None:
-    """The one ReplicaSet that the size concerns, if it is one."""
+    """Return the only active ReplicaSet, or the latest if none is active; None if several are."""
     running = active([*([new] if new else []), *old])
     if len(running) == 1:
         return running[0]
@@ -183,7 +189,9 @@ def _is_saturated(new: Object, replicas: int) -> bool:
 
 
 def _proportional(deployment: Object, running: list[Object], bounds: Limits) -> list[Scale]:
-    """Larger ones take more of the difference; what rounding leaves goes to the first."""
+    """Scale ReplicaSets in proportion to their sizes. The rounding remainder goes to the
+    largest.
+    """
     allowed = bounds.maximum if bounds.replicas > 0 else 0
     missing = allowed - total(running)
     newest_first = sorted(running, key=revisions.age_order, reverse=True)
@@ -211,5 +219,5 @@ def _share(deployment: Object, one: Object, bounds: Limits, left: int) -> int:
 
 
 def _round(value: float) -> int:
-    """Halves away from zero, as Go does."""
+    """Round a non-negative number with halves going up, as Go does."""
     return math.floor(value + 0.5)

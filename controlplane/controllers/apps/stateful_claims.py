@@ -1,8 +1,10 @@
-"""The volume claims of a StatefulSet's pods: made before a pod, kept after it or deleted; pure.
+"""Decides on the PersistentVolumeClaims of a StatefulSet's pods, and their retention. Pure.
 
-Each claim belongs to an ordinal, and a pod that is made again finds its data. A retention policy
-of Delete is an owner reference, by which garbage collection finds the claim: to the set
-(`whenDeleted`), or to the pod that scaling down deletes (`whenScaled`).
+Each claim belongs to an ordinal and is created before its pod, so a recreated pod finds its data. A
+retention policy of Delete is implemented as an owner reference, which lets garbage collection
+delete the claim. The owner is the set (`whenDeleted`), or the pod that scaling down deletes
+(`whenScaled`).
+
 Source: the Kubernetes document "StatefulSets: PersistentVolumeClaim retention".
 """
 
@@ -15,7 +17,7 @@ DELETE = "Delete"
 
 
 def claims(stateful_set: Object, pod: Object) -> list[Object]:
-    """The claims that `pod` names, as they are to be created."""
+    """Return the claims to create for `pod` from the set's `volumeClaimTemplates`."""
     selected = (stateful_set["spec"].get("selector") or {}).get("matchLabels") or {}
     made = []
     for template in stateful_set["spec"].get("volumeClaimTemplates") or ():
@@ -37,7 +39,7 @@ def claims(stateful_set: Object, pod: Object) -> list[Object]:
 
 
 def owner_references(stateful_set: Object, pod: Object, claim: Object) -> list[Object]:
-    """Those that `claim` should have by the set's retention policy."""
+    """Return the owner references that `claim` should have under the set's retention policy."""
     known = meta.owner_references(claim)
     ours = [one for one in known if _is_to(one, stateful_set) or _is_to(one, pod)]
     if any(one.get("uid") not in (meta.uid(stateful_set), meta.uid(pod)) for one in ours):

@@ -1,8 +1,9 @@
-"""Which pods a StatefulSet creates, deletes and updates, in which order; pure.
+"""Decides which pods a StatefulSet creates, deletes and updates, and in what order. Pure.
 
-Pods have ordinals and keep them: `db-0`, `db-1`, `db-2`. Unless the policy is Parallel, one step is
-taken at a time, up from the lowest ordinal and down from the highest, and a pod that is not
-available stops everything after it.
+Pods have stable ordinals: `db-0`, `db-1`, `db-2`. Unless the policy is Parallel, one step is taken
+at a time, scaling up from the lowest ordinal and down from the highest, and a pod that is not
+available blocks all later steps.
+
 Source: the Kubernetes document "StatefulSets", pkg/controller/statefulset.
 """
 
@@ -25,7 +26,7 @@ PARALLEL = "Parallel"
 
 @dataclass(slots=True)
 class StatefulPlan:
-    """The next step."""
+    """The pods that a StatefulSet should create and delete in one sync."""
 
     create: list[Object] = field(default_factory=list)
     delete: list[Object] = field(default_factory=list)
@@ -37,14 +38,16 @@ Available = Callable[[Object], bool]
 
 @dataclass(frozen=True, slots=True)
 class Templates:
-    """The revision that the set has, and the one that it is on its way to."""
+    """A StatefulSet's current revision, and the revision that it is updating to."""
 
     current: Object
     update: Object
 
 
 def templates(stateful_set: Object, revisions: Revisions) -> Templates:
-    """The current one is in the status until a rollout is complete."""
+    """Return the current and update revisions. The status names the current one until a rollout
+    ends.
+    """
     name = (stateful_set.get("status") or {}).get("currentRevision", "")
     return Templates(revisions.named(name) or revisions.current, revisions.current)
 
@@ -56,7 +59,7 @@ def ordinals(stateful_set: Object) -> range:
 
 
 def ordinal(stateful_set: Object, pod: Object) -> int | None:
-    """None if its name is not one that the set gives."""
+    """Return the pod's ordinal, or None if its name does not match the set's pattern."""
     found = re.fullmatch(re.escape(meta.name(stateful_set)) + r"-(\d+)", meta.name(pod))
     return None if found is None else int(found[1])
 
@@ -64,7 +67,7 @@ def ordinal(stateful_set: Object, pod: Object) -> int | None:
 def plan_pods(
     stateful_set: Object, found: Templates, pods: Iterable[Object], now: float
 ) -> StatefulPlan:
-    """`pods` are those of the set; ones with strange names are left alone."""
+    """Plan the next step for the set's `pods`. Pods without a valid ordinal are left alone."""
     plan = StatefulPlan()
     by_ordinal = {number: pod for pod in pods if (number := ordinal(stateful_set, pod)) is not None}
     parallel = stateful_set["spec"].get("podManagementPolicy") == PARALLEL
@@ -90,7 +93,7 @@ def _fill(
     available: Available,
     parallel: bool,
 ) -> bool:
-    """Have a pod for each ordinal; returns whether nothing is left to wait for."""
+    """Plan a pod for each missing ordinal, replacing finished ones; return whether to go on."""
     for number in ordinals(stateful_set):
         pod = pods.get(number)
         if pod is None:
@@ -111,7 +114,7 @@ def _scale_down(
     available: Available,
     parallel: bool,
 ) -> bool:
-    """Delete pods beyond the set's size, the highest first; returns whether to go on."""
+    """Plan deleting the pods beyond the set's size, highest first; return whether to go on."""
     surplus = [pods[number] for number in sorted(pods, reverse=True) if number not in wanted]
     broken = next((pod for pod in reversed(surplus) if not available(pod)), None)
     for pod in surplus:
@@ -131,7 +134,7 @@ def _roll(
     pods: dict[int, Object],
     available: Available,
 ) -> None:
-    """Delete pods of other templates, from the highest ordinal down to the partition."""
+    """Plan deleting pods of old revisions, from the highest ordinal down to the partition."""
     wanted = ordinals(stateful_set)
     rolling = (stateful_set["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
     most = max(1, rollout.scaled(rolling.get("maxUnavailable", 1), len(wanted), math.floor))
@@ -149,7 +152,9 @@ def _roll(
 
 
 def new_pod(stateful_set: Object, found: Templates, number: int) -> Object:
-    """The pod of that ordinal, of the revision that it is to have."""
+    """Return the pod to create for an ordinal, built from the revision that the ordinal should
+    have.
+    """
     spec, wanted = stateful_set["spec"], ordinals(stateful_set)
     strategy = spec.get("updateStrategy") or {}
     rolling_update = strategy.get("rollingUpdate")
@@ -189,7 +194,7 @@ def new_pod(stateful_set: Object, found: Templates, number: int) -> Object:
 
 
 def missing_labels(stateful_set: Object, pod: Object) -> Object:
-    """Those that a pod has to get, because it was adopted or they were removed."""
+    """Return the identity labels that a pod lacks, because it was adopted or they were removed."""
     number = ordinal(stateful_set, pod)
     assert number is not None
     identity = _identity(meta.name(pod), number)
@@ -201,7 +206,7 @@ def _identity(name: str, number: int) -> dict[str, str]:
 
 
 def revision(pod: Object) -> str:
-    """The name of the revision that a pod is of."""
+    """Return the name of a pod's ControllerRevision."""
     return meta.labels(pod).get(POD_HASH_LABEL, "")
 
 
@@ -212,7 +217,7 @@ def claim_name(template: Object, pod: str) -> str:
 def plan_status(
     stateful_set: Object, found: Templates, pods: Sequence[Object], now: float
 ) -> Object:
-    """The status for these `pods`."""
+    """Return the StatefulSet's status for these `pods`."""
     old, spec = stateful_set.get("status") or {}, stateful_set["spec"]
     wait, replicas = spec.get("minReadySeconds") or 0, spec.get("replicas", 1)
     mine = [pod for pod in pods if ordinal(stateful_set, pod) is not None]

@@ -1,4 +1,4 @@
-"""StatefulSet: pods that keep their names and their claims."""
+"""The StatefulSet controller, whose pods keep stable names and PersistentVolumeClaims."""
 
 import contextlib
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ from podling.kube.objects.meta import Object
 
 REVISION_HASH_LABEL = "controller.kubernetes.io/hash"
 CLAIM_RETRY = 1.0
-"""Seconds until a claim is checked again that must be gone before its pod is recreated."""
+"""Seconds between checks of a claim that must be gone before its pod is recreated."""
 TEXTS = EventTexts(
     created="create Pod {pod} in StatefulSet {owner} successful",
     deleted="delete Pod {pod} in StatefulSet {owner} successful",
@@ -33,7 +33,9 @@ TEXTS = EventTexts(
 
 
 class StatefulSetController(Controller):
-    """Reconciles the keys of StatefulSets."""
+    """Creates, deletes and updates the pods and claims of each StatefulSet, and writes its
+    status.
+    """
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(
@@ -50,7 +52,9 @@ class StatefulSetController(Controller):
         self.also(self._claims, self._claimants)
 
     def _claimants(self, claim: Object) -> list[str]:
-        """The sets that may have made a claim: one that is deleted is made again."""
+        """Return the keys of the sets that may have created a claim, so that a deleted one is
+        recreated.
+        """
         return [
             meta.key(one)
             for one in self.owners.by_index(NAMESPACE_INDEX, meta.namespace(claim))
@@ -113,7 +117,10 @@ class StatefulSetController(Controller):
         )
 
     async def _release_claims(self, stateful_set: Object, pod: Object) -> None:
-        """Reads past the cache: after the pod is gone, no later sync corrects the owners."""
+        """Set the owners of a pod's claims before it is deleted.
+
+        The claims are read live, because once the pod is gone no later sync corrects their owners.
+        """
         for wanted in stateful_claims.claims(stateful_set, pod):
             with contextlib.suppress(NotFound):
                 claim = await self.context.client.get(
@@ -145,7 +152,9 @@ class StatefulSetController(Controller):
             self.context.recorder.event(stateful_set, NORMAL, "SuccessfulCreate", text)
 
     def _waits_for_claims(self, pod: Object) -> bool:
-        """Whether a claim of the pod is about to go: the new pod shall have a new one."""
+        """Whether one of the pod's claims is about to be deleted, so the new pod must wait for a
+        new one.
+        """
         claims = (
             self._claims.get(meta.join_key(meta.namespace(pod), source["claimName"]))
             for volume in pod["spec"].get("volumes") or ()
@@ -157,7 +166,9 @@ class StatefulSetController(Controller):
         )
 
     async def _keep_identities(self, stateful_set: Object, pods: Sequence[Object]) -> None:
-        """Labels of adopted pods, missing claims of pods that wait, and owners of all claims."""
+        """Restore the labels of adopted pods, create waiting pods' missing claims, and set claim
+        owners.
+        """
         for pod in pods:
             for wanted in stateful_claims.claims(stateful_set, pod):
                 if claim := self._claims.get(meta.key(wanted)):

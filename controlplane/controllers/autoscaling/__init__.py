@@ -1,1 +1,1 @@
-"""The HorizontalPodAutoscaler controller: metrics, the replica count, its limits."""
+"""The HorizontalPodAutoscaler controller, with its metrics, replica calculation and limits."""

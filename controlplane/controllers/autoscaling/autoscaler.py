@@ -1,8 +1,10 @@
-"""HorizontalPodAutoscaler: as many replicas as the load needs.
+"""The HorizontalPodAutoscaler (HPA) controller, which scales a workload to match its load.
 
-Every `sync_period` each autoscaler reads the scale of its target and the metrics of its pods. The
-metric that asks for the most wins; one that cannot be had keeps the target from shrinking.
-Source: the page "Horizontal Pod Autoscaling", pkg/controller/podautoscaler, whose texts these are.
+Every `sync_period`, each HPA reads its target's scale and its pods' metrics. The metric that asks
+for the most replicas wins, and an unavailable metric keeps the target from scaling down.
+
+Source: the page "Horizontal Pod Autoscaling" and pkg/controller/podautoscaler, including its
+messages.
 """
 
 import asyncio
@@ -37,18 +39,20 @@ from podling.kube.objects.meta import Object
 
 
 class CannotScale(Exception):
-    """Why an autoscaler does nothing; its status and an Event say so already."""
+    """The HPA cannot scale in this sync. Its status and an Event already report why."""
 
 
 class Report:
-    """What is to be said of an autoscaler after one look at it."""
+    """Collects the status and Events of one sync of an HPA."""
 
     def __init__(self, autoscaler: Object, context: ControllerContext) -> None:
         self.autoscaler = autoscaler
         self.spec: Object = autoscaler["spec"]
         self.now = context.clock()
         self.monotonic = asyncio.get_running_loop().time()
-        """For stabilization windows and policies, which a step of the wall clock must not move."""
+        """The time for stabilization windows and policies, which a wall clock jump must not
+        affect.
+        """
         self._recorder = context.recorder
         self.status: Object = {
             **(autoscaler.get("status") or {}),
@@ -76,7 +80,9 @@ class Report:
 
 
 class HorizontalPodAutoscalerController:
-    """Reconciles keys of HorizontalPodAutoscalers."""
+    """Periodically scales the target of each HorizontalPodAutoscaler, and writes the HPA's
+    status.
+    """
 
     name = "horizontalpodautoscaler"
 
@@ -96,7 +102,7 @@ class HorizontalPodAutoscalerController:
         self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
         self._histories: dict[str, History] = {}
         self._selectors: dict[str, LabelSelector] = {}
-        """Whose pods each autoscaler scales."""
+        """The selector of the pods that each HPA scales, by the HPA's key."""
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers
         )
@@ -111,7 +117,9 @@ class HorizontalPodAutoscalerController:
         await self._reconciler.stop()
 
     def _changed(self, key: str) -> None:
-        """Its own status, which changes with every look, is no reason for the next one."""
+        """Enqueue an HPA that was added, removed or had its spec changed. Status changes are
+        ignored.
+        """
         before, now = self._autoscalers.previous(key), self._autoscalers.get(key)
         if before is None or now is None or meta.generation(before) != meta.generation(now):
             self._reconciler.enqueue(key)
@@ -132,7 +140,7 @@ class HorizontalPodAutoscalerController:
         return RequeueAfter(self._config.sync_period)
 
     async def _scale(self, report: Report, history: History) -> None:
-        """Raises CannotScale."""
+        """Compute the desired replicas and scale the target. Raises CannotScale."""
         kind, scale = await self._target(report)
         spec, current = report.spec, int((scale.get("spec") or {}).get("replicas", 0))
         report.status["currentReplicas"] = current
@@ -156,7 +164,7 @@ class HorizontalPodAutoscalerController:
         report.status["desiredReplicas"] = desired
 
     async def _target(self, report: Report) -> tuple[Kind, Object]:
-        """The kind of what is scaled, and its Scale."""
+        """Return the kind of the HPA's target, and its Scale object."""
         reference = report.spec["scaleTargetRef"]
         api_version, kind_name = reference.get("apiVersion") or "v1", reference["kind"]
         # The version does not matter: old charts name ones that are no longer served.
@@ -181,7 +189,9 @@ class HorizontalPodAutoscalerController:
         return kind, scale
 
     async def _recommend(self, report: Report, history: History, scale: Object) -> tuple[int, str]:
-        """What the metrics ask for, within limits, and why. Raises CannotScale."""
+        """Return the replicas that the metrics ask for, within limits, and the reason. Raises
+        CannotScale.
+        """
         current = scale["spec"]["replicas"]
         best = await self._ask(report, self._subject(report, scale))
         limited = autoscaler_limits.limit(
@@ -200,7 +210,9 @@ class HorizontalPodAutoscalerController:
         )
 
     async def _ask(self, report: Report, subject: Subject) -> Proposal:
-        """The largest proposal. Raises CannotScale."""
+        """Evaluate all metrics and return the proposal with the most replicas. Raises
+        CannotScale.
+        """
         proposals: list[Proposal] = []
         failures: list[MetricFailure] = []
         statuses: list[Object] = []
@@ -226,7 +238,9 @@ class HorizontalPodAutoscalerController:
         return best
 
     def _subject(self, report: Report, scale: Object) -> Subject:
-        """Raises CannotScale if it is not clear which pods are the target's."""
+        """Return the target's pods. Raises CannotScale if its selector is missing, invalid or
+        ambiguous.
+        """
         text = (scale.get("status") or {}).get("selector") or ""
         if not text:
             message = "the HPA target's scale is missing a selector"
@@ -254,7 +268,7 @@ class HorizontalPodAutoscalerController:
         return Subject(namespace, text, pods, replicas, self._tolerances(report.spec))
 
     def _selecting(self, namespace: str, pods: list[Object]) -> set[str]:
-        """The autoscalers whose targets have one of the pods."""
+        """Return the keys of the HPAs whose targets select any of these pods."""
         return {
             key
             for key, selector in self._selectors.items()
@@ -273,7 +287,7 @@ class HorizontalPodAutoscalerController:
     async def _write(
         self, report: Report, kind: Kind, scale: Object, replicas: int, reason: str
     ) -> None:
-        """Raises CannotScale."""
+        """Write the new replica count to the target's `scale` subresource. Raises CannotScale."""
         # Whatever else has changed at the target meanwhile, this is how many it needs.
         metadata = {"name": meta.name(scale), "namespace": meta.namespace(scale)}
         wanted = {**scale, "metadata": metadata, "spec": {"replicas": replicas}}

@@ -1,8 +1,10 @@
-"""How far and how fast an autoscaler may go from one number of replicas to another.
+"""Limits how far and how fast a HorizontalPodAutoscaler may change the number of replicas.
 
-What was recommended and done before counts: a target that flutters does not take its pods along.
+Earlier recommendations and changes are taken into account, so that a fluctuating metric does not
+make the replicas flap.
+
 Source: the page "Horizontal Pod Autoscaling", sections "Configurable scaling behavior" and
-"Stabilization window"; pkg/controller/podautoscaler/horizontal.go, whose texts these are.
+"Stabilization window"; pkg/controller/podautoscaler/horizontal.go, including its messages.
 """
 
 from collections.abc import Callable, Mapping
@@ -13,13 +15,15 @@ Rules = Mapping[str, Any]
 """HPAScalingRules, with their defaults."""
 
 KEPT_SECONDS = 3600.0
-"""The longest window that an autoscaler may have."""
+"""Seconds for which history is kept, which is the longest window that an HPA may have."""
 _FACTOR, _AT_LEAST = 2, 4
-"""Without rules of its own, an autoscaler doubles at most, or goes to four."""
+"""Without `behavior`, an HPA scales up to at most twice the replicas, or to four if that is
+more.
+"""
 
 
 class Reason(NamedTuple):
-    """For a condition."""
+    """The reason and message of an HPA condition."""
 
     reason: str
     message: str
@@ -52,11 +56,13 @@ STABLE_DOWN = Reason(
 
 @dataclass(slots=True)
 class History:
-    """Of one autoscaler: pairs of a time and a number, the oldest first."""
+    """One HPA's recent recommendations and scaling steps, as (time, replicas) pairs, oldest
+    first.
+    """
 
     recommended: list[tuple[float, int]] = field(default_factory=list)
     changes: list[tuple[float, int]] = field(default_factory=list)
-    """By how many replicas it has scaled; below zero for down."""
+    """The number of replicas added by each scaling step; negative for scaling down."""
 
     def recommend(self, replicas: int, now: float) -> None:
         self.recommended = [*self._recent(self.recommended, KEPT_SECONDS, now), (now, replicas)]
@@ -78,13 +84,13 @@ class History:
 
 @dataclass(frozen=True, slots=True)
 class Limited:
-    """A number of replicas that may be set now."""
+    """The replica count that may be set now, and the reasons for the HPA's conditions."""
 
     replicas: int
     stable: Reason
-    """For the condition AbleToScale."""
+    """The reason for the AbleToScale condition."""
     limit: Reason
-    """For the condition ScalingLimited."""
+    """The reason for the ScalingLimited condition."""
 
     @property
     def is_limited(self) -> bool:
@@ -99,7 +105,9 @@ def limit(
     now: float,
     downscale_stabilization: float,
 ) -> Limited:
-    """What becomes of a recommendation, which is remembered."""
+    """Apply stabilization, rate limits and bounds to a recommendation, and record it in
+    `history`.
+    """
     least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
     behavior = spec.get("behavior")
     up, down = (behavior or {}).get("scaleUp"), (behavior or {}).get("scaleDown")
@@ -127,7 +135,7 @@ def limit(
 
 
 def _bound(rules: Rules, history: History, current: int, now: float, direction: int) -> int:
-    """The farthest number that the policies allow, up (+1) or down (-1)."""
+    """Return the furthest replica count that the policies allow, scaling up (+1) or down (-1)."""
     if rules.get("selectPolicy") == "Disabled":
         return current
     proposed = []

@@ -1,4 +1,4 @@
-"""What one metric of an autoscaler asks for, from where its values are kept."""
+"""Fetches one metric of a HorizontalPodAutoscaler and computes the replicas that it asks for."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -26,20 +26,22 @@ POD_METRICS = Kind("metrics.k8s.io", "v1beta1", "PodMetrics", "pods", True)
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """A number of replicas, and where it comes from."""
+    """The number of replicas that one metric asks for."""
 
     replicas: int
     metric: str
-    """For people."""
+    """A description of the metric, for messages."""
     status: Object
-    """One of `status.currentMetrics`."""
+    """The metric's entry in `status.currentMetrics`."""
 
 
 class MetricFailure(Exception):
-    """A metric that cannot be had."""
+    """A metric could not be fetched or evaluated."""
 
     def __init__(self, reason: str, message: str, summary: str) -> None:
-        """`message`: for the Event `reason`; `summary`: as one of several metrics."""
+        """`reason` and `message` are for the Event. `summary` describes this as one of several
+        metrics.
+        """
         super().__init__(message)
         self.reason = reason
         self.summary = summary
@@ -47,7 +49,7 @@ class MetricFailure(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """What is scaled."""
+    """The target of an HPA: its pods, current replicas and tolerances."""
 
     namespace: str
     selector: str
@@ -57,15 +59,18 @@ class Subject:
 
 
 class Metrics:
-    """Asks the resource metrics API; custom and external ones come with adapters, and there are no
-    aggregated API servers yet."""
+    """Evaluates HPA metrics through the resource metrics API.
+
+    Custom and external metrics need adapters, which are aggregated API servers and not supported
+    yet.
+    """
 
     def __init__(self, client: Client, config: AutoscalerConfig) -> None:
         self._client = client
         self._config = config
 
     async def propose(self, spec: Object, subject: Subject, now: float) -> Proposal:
-        """Raises MetricFailure."""
+        """Return the replicas that one entry of `spec.metrics` asks for. Raises MetricFailure."""
         kind = spec["type"]
         if kind not in ("Resource", "ContainerResource"):
             raise _not_served(spec, subject.namespace)
@@ -83,7 +88,9 @@ class Metrics:
         return Proposal(proposal.replicas, proposal.metric, status)
 
     async def _propose(self, source: Object, subject: Subject, now: float) -> Proposal:
-        """Its status is that of the value alone. Raises MetricError."""
+        """Evaluate a resource metric. The proposal's status holds only the value. Raises
+        MetricError.
+        """
         resource, container = source["name"], source.get("container", "")
         percent = source["target"].get("averageUtilization")
         try:
@@ -124,7 +131,7 @@ class Metrics:
 
 
 def _not_served(spec: Object, namespace: str) -> MetricFailure:
-    """Of metrics that are not about the resources of pods."""
+    """Return the failure for a custom or external metric, whose APIs are not served."""
     kind = spec["type"]
     source = spec.get(kind.lower()) or {}
     name = (source.get("metric") or {}).get("name", "")

@@ -1,9 +1,10 @@
-"""How many replicas a metric asks for.
+"""Computes the number of replicas that a metric asks for.
 
     replicas = ceil(current replicas * usage / target)
 
-Pods that are starting, or of which nothing is known, do not make the answer larger than it would be
-if they used nothing, nor smaller than if they used their share.
+Pods that are starting or have no metrics count conservatively: as using nothing when scaling up,
+and their full share when scaling down.
+
 Source: the page "Horizontal Pod Autoscaling", pkg/controller/podautoscaler/replica_calculator.go.
 """
 
@@ -21,31 +22,33 @@ Values = Mapping[str, int]
 
 
 class MetricError(Exception):
-    """A metric says nothing; the text is upstream's."""
+    """A metric has no usable value. The message is upstream's."""
 
 
 @dataclass(frozen=True, slots=True)
 class AutoscalerConfig:
-    """Named after kube-controller-manager's flags --horizontal-pod-autoscaler-*; in seconds."""
+    """HPA settings, named after kube-controller-manager's --horizontal-pod-autoscaler-*; in
+    seconds.
+    """
 
     sync_period: float = 15.0
     downscale_stabilization: float = 300.0
     cpu_initialization_period: float = 300.0
-    """During which the processor time of a pod counts only while it is ready."""
+    """Time after a pod starts during which its CPU usage counts only while it is ready."""
     initial_readiness_delay: float = 30.0
     tolerance: float = 0.1
-    """By how much usage may differ from its target, as a ratio."""
+    """The fraction by which usage may differ from its target without causing scaling."""
 
 
 @dataclass(frozen=True, slots=True)
 class PodMetric:
-    """What one pod uses."""
+    """One sample of a pod's resource usage."""
 
     value: int
-    """In thousandths."""
+    """The usage, in thousandths of the resource's unit."""
     timestamp: float
     window: float
-    """Seconds that it is an average of."""
+    """The seconds over which the usage was averaged."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,27 +61,27 @@ class Tolerances:
 
 
 class Target(Protocol):
-    """What usage is compared with."""
+    """The target of an HPA metric, with which the pods' usage is compared."""
 
     def ratio(self, values: Values) -> float:
-        """Of usage to target."""
+        """Return the ratio of the pods' usage to the target."""
 
     def share(self, pod: str) -> int:
-        """What a pod is taken to use of which nothing is known, where others use little."""
+        """Return the usage to assume, when scaling down, for a pod that has no metrics."""
 
     def status(self, values: Values) -> Object:
-        """What is said of the usage besides its average."""
+        """Return the fields of the metric's status other than its average value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Utilization:
-    """A percentage of what pods request."""
+    """A target expressed as a percentage of the pods' resource requests."""
 
     percent: int
     requests: Values
 
     def utilization(self, values: Values) -> int:
-        """Raises MetricError."""
+        """Return the pods' usage as a percentage of their requests. Raises MetricError."""
         known = values.keys() & self.requests.keys()
         requested = sum(self.requests[pod] for pod in known)
         if not requested:
@@ -97,7 +100,7 @@ class Utilization:
 
 @dataclass(frozen=True, slots=True)
 class AverageValue:
-    """An amount for each pod, in thousandths."""
+    """A target expressed as an average usage per pod, in thousandths."""
 
     amount: int
 
@@ -117,13 +120,13 @@ def average(values: Values) -> int:
 
 @dataclass(slots=True)
 class Groups:
-    """Pods by what their metrics are worth."""
+    """The target's pods, grouped by whether their metrics can be used."""
 
     ready: dict[str, int]
-    """With what they use."""
+    """The usage of each ready pod, by name."""
     unready: set[str]
     missing: set[str]
-    """Nothing is known of them."""
+    """The names of the pods that have no metrics."""
 
 
 def group(
@@ -133,7 +136,7 @@ def group(
     config: AutoscalerConfig,
     now: float,
 ) -> Groups:
-    """Pods that have failed or are going do not count. Raises MetricError if none is ready."""
+    """Group the pods, ignoring failed and terminating ones. Raises MetricError if none is ready."""
     if not pods:
         raise MetricError("no pods returned by selector while calculating replica count")
     found = Groups({}, set(), set())
@@ -156,7 +159,7 @@ def group(
 
 
 def _is_starting(pod: Object, metric: PodMetric, config: AutoscalerConfig, now: float) -> bool:
-    """Whether what the pod uses says nothing yet of the load that it carries."""
+    """Whether the pod is still starting, so that its CPU usage does not yet reflect its load."""
     status = pod["status"]
     ready = conditions.of(pod, "Ready")
     if ready is None or not status.get("startTime"):
@@ -170,7 +173,7 @@ def _is_starting(pod: Object, metric: PodMetric, config: AutoscalerConfig, now: 
 
 
 def replicas(groups: Groups, target: Target, current: int, tolerances: Tolerances) -> int:
-    """How many there should be. Raises MetricError."""
+    """Return the desired number of replicas. Raises MetricError."""
     ratio = target.ratio(groups.ready)
     counts_unready = bool(groups.unready) and ratio > 1
     if not counts_unready and not groups.missing:
@@ -191,7 +194,7 @@ def replicas(groups: Groups, target: Target, current: int, tolerances: Tolerance
 
 
 def measured(found: Iterable[Object], resource: str, container: str = "") -> dict[str, PodMetric]:
-    """Of PodMetrics, one resource of one container or of all."""
+    """Return each pod's usage of a resource from PodMetrics, for one container or all of them."""
     metrics = {}
     for each in found:
         chosen = [one for one in each["containers"] if container in ("", one["name"])]
@@ -204,7 +207,9 @@ def measured(found: Iterable[Object], resource: str, container: str = "") -> dic
 
 
 def requests(pods: Iterable[Object], resource: str, container: str = "") -> dict[str, int]:
-    """What each pod requests, in thousandths. Raises MetricError if one does not say."""
+    """Return each pod's request of a resource, in thousandths. Raises MetricError if one has
+    none.
+    """
     return {meta.name(pod): _request(pod, resource, container) for pod in pods}
 
 
@@ -230,11 +235,11 @@ def _request(pod: Object, resource: str, container: str) -> int:
 
 
 def amount_text(thousandths: int, resource: str) -> str:
-    """For a status."""
+    """Format an amount in thousandths as a quantity for the HPA's status."""
     return str(Quantity(thousandths * 10**6, BINARY if resource == "memory" else DECIMAL))
 
 
 def _seconds(window: str) -> float:
-    """Of a duration as Go writes it: `15s`, `1m0.5s`."""
+    """Parse a Go duration such as `15s` or `1m0.5s` into seconds."""
     minutes, _, seconds = window.removesuffix("s").rpartition("m")
     return 60 * float(minutes or 0) + float(seconds or 0)

@@ -1,4 +1,4 @@
-"""When a CronJob starts its next Job, and which it has missed; pure.
+"""Computes when a CronJob starts its next Job, and which starts it has missed. Pure.
 
 Source: the Kubernetes document "CronJob", pkg/controller/cronjob.
 """
@@ -12,11 +12,11 @@ from podling.kube.objects.cron import CronError, Schedule
 from podling.kube.objects.meta import Object
 
 MISSED_MANY = 100
-"""Missed starts after which an Event suggests to check for clock skew."""
+"""Number of missed starts after which an Event suggests checking for clock skew."""
 
 
 class ScheduleError(ValueError):
-    """No start can be found out; `reason` is that of an Event."""
+    """The CronJob's schedule or time zone is unusable. `reason` is the reason for the Event."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -25,19 +25,19 @@ class ScheduleError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Starts:
-    """What is due."""
+    """A CronJob's start that is due now, and the time until its next one."""
 
     due: datetime | None
-    """The last start that has come and was not made yet."""
+    """The latest scheduled time that has passed without a Job being started."""
     upcoming: float | None
-    """Seconds until the next one; None if there is none."""
+    """Seconds until the next scheduled start; None if there is none."""
     missed_many: bool = False
     too_late: bool = False
-    """`due` is longer ago than the CronJob's deadline allows."""
+    """Whether `due` is further in the past than `startingDeadlineSeconds` allows."""
 
 
 def starts(cron_job: Object, now: float) -> Starts:
-    """Raises ScheduleError."""
+    """Return a CronJob's due and upcoming starts at the time `now`. Raises ScheduleError."""
     schedule, zone = _schedule(cron_job), _zone(cron_job)
     spec, status = cron_job["spec"], cron_job.get("status") or {}
     since = status.get("lastScheduleTime") or meta.metadata(cron_job)["creationTimestamp"]
@@ -61,12 +61,14 @@ def starts(cron_job: Object, now: float) -> Starts:
 
 
 def job_name(cron_job: Object, start: datetime) -> str:
-    """The same for the same minute, so that a Job cannot be made twice."""
+    """Return the Job's name, which depends only on the minute, so that it cannot be created
+    twice.
+    """
     return f"{meta.name(cron_job)}-{int(start.timestamp()) // 60}"
 
 
 def _last(schedule: Schedule, start: datetime, now: float) -> datetime:
-    """The last start up to `now`, found by halves between `start` and `now`."""
+    """Return the latest scheduled time up to `now`, by binary search from `start`."""
     while (following := schedule.next(start)) is not None and following.timestamp() <= now:
         middle = schedule.next(datetime.fromtimestamp((start.timestamp() + now) / 2, start.tzinfo))
         start = middle if middle is not None and middle.timestamp() <= now else following

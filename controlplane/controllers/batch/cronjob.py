@@ -1,4 +1,4 @@
-"""CronJob: a Job at each minute that its schedule names."""
+"""The CronJob controller, which creates a Job at each scheduled time."""
 
 from collections.abc import Sequence
 
@@ -16,11 +16,11 @@ from podling.kube.objects.meta import Object
 
 SCHEDULED_AT = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 SLACK = 0.1
-"""Seconds that are added to the next start, because clocks may be slightly behind."""
+"""Seconds added to the wait for the next start, because clocks may be slightly behind."""
 
 
 class CronJobController(Controller):
-    """Reconciles the keys of CronJobs."""
+    """Creates the Jobs of each CronJob on schedule, deletes old ones, and writes its status."""
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.CRON_JOB, owns=(kinds.JOB,), workers=workers)
@@ -43,7 +43,7 @@ class CronJobController(Controller):
     async def _schedule(
         self, cron_job: Object, jobs: Sequence[Object], status: Object
     ) -> float | None:
-        """Start what is due; returns the seconds until the next start."""
+        """Start the Job that is due, if any, and return the seconds until the next start."""
         record = self.context.recorder.event
         try:
             found = cron_schedule.starts(cron_job, self.context.clock())
@@ -113,7 +113,7 @@ class CronJobController(Controller):
         status["lastScheduleTime"] = timestamps.format_time(found.due.timestamp())
 
     async def _with_unseen(self, cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
-        """The Jobs, and those in the status that the informer does not show yet."""
+        """Return `jobs` plus the active Jobs in the status that the informer does not show yet."""
         known = {meta.uid(job) for job in jobs}
         found = list(jobs)
         for reference in (cron_job.get("status") or {}).get("active") or ():
@@ -132,7 +132,7 @@ class CronJobController(Controller):
         return found
 
     def _followed(self, cron_job: Object, jobs: Sequence[Object]) -> Object:
-        """The status, with what has become of the Jobs."""
+        """Return the CronJob's status, updated for the Jobs that are running or have finished."""
         status = dict(cron_job.get("status") or {})
         active = {one["uid"] for one in status.pop("active", ())}
         running = []
@@ -159,7 +159,7 @@ class CronJobController(Controller):
         self.context.recorder.event(cron_job, NORMAL, "SawCompletedJob", text)
 
     async def _clean_up(self, cron_job: Object, jobs: Sequence[Object]) -> None:
-        """Delete the oldest finished Jobs beyond the limits."""
+        """Delete the oldest finished Jobs beyond the history limits."""
         gone = []
         for kind, field, default in (
             (job_pods.COMPLETE, "successfulJobsHistoryLimit", 3),

@@ -1,4 +1,4 @@
-"""Job: pods that run to their end."""
+"""The Job controller, which runs pods to completion."""
 
 from collections.abc import Iterable, Sequence
 
@@ -18,29 +18,31 @@ from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 
 MANAGER = "kubernetes.io/job-controller"
-"""In `spec.managedBy`: this controller. Jobs with another value are left to theirs."""
+"""This controller's value of `spec.managedBy`. Jobs with another value are left alone."""
 INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
 AT_A_TIME = 50
-"""Concurrent requests."""
+"""Most concurrent API requests."""
 TRACKED_INDEX = "controllers/tracking-job"
 
 
 def by_tracking_job(pod: Object) -> list[str]:
-    """TRACKED_INDEX: pods with the finalizer by the key of their Job; `NAMESPACE/` if orphaned."""
+    """Index pods with the tracking finalizer by their Job's key, or `NAMESPACE/` if they are
+    orphans.
+    """
     controller = meta.controller_of(pod) or {"kind": kinds.JOB.kind, "name": ""}
     tracked = job_tally.has_finalizer(pod) and controller["kind"] == kinds.JOB.kind
     return [meta.join_key(meta.namespace(pod), controller["name"])] if tracked else []
 
 
 class JobController(Controller):
-    """Reconciles the keys of Jobs."""
+    """Creates, deletes and counts the pods of each Job, and writes its status."""
 
     def __init__(self, context: ControllerContext, workers: int, backoff: float) -> None:
-        """`backoff`: seconds until the first failed pod is replaced."""
+        """`backoff` is the seconds to wait before replacing the first failed pod."""
         super().__init__(context, kinds.JOB, owns=(kinds.POD,), workers=workers)
         self._backoff = backoff
         self._streaks: dict[str, tuple[str, Streak]] = {}
-        """By key, with the uid of the Job."""
+        """Each Job's UID and consecutive failures, by the Job's key."""
         self._pods = PodControl(context, kinds.JOB)
         self._pods.pods.add_index(TRACKED_INDEX, by_tracking_job)
         self.also(self._pods.pods, by_tracking_job)
@@ -75,9 +77,9 @@ class JobController(Controller):
         return RequeueAfter(min(waits)) if waits else DONE
 
     async def _confirm(self, pods: Sequence[Object], ended: Sequence[Object]) -> list[Object]:
-        """The pods, with the newest state of each that has `ended` and is to be counted now.
+        """Return `pods`, with a live read of each `ended` pod that is about to be counted.
 
-        The cached one may be from before the pod was counted and its finalizer taken away.
+        The cached copy may be from before the pod was counted and its finalizer removed.
         """
         newest: dict[str, Object | None] = {}
 
@@ -124,7 +126,7 @@ class JobController(Controller):
         return pod
 
     async def _release(self, pods: Iterable[Object]) -> None:
-        """Let go of pods that are counted."""
+        """Remove the tracking finalizer from pods that have been counted."""
 
         async def release(pod: Object) -> None:
             kept = [one for one in meta.finalizers(pod) if one != FINALIZER]
@@ -143,12 +145,14 @@ class JobController(Controller):
                 raise failure
 
     def _orphans(self, key: str, job: Object | None) -> list[Object]:
-        """Pods with the finalizer whose Job is gone, was replaced by `job`, or has left them."""
+        """Return the tracked pods whose Job is gone, was replaced by `job`, or has orphaned
+        them.
+        """
         pods = self._pods.pods.by_index(TRACKED_INDEX, key)
         return [pod for pod in pods if job is None or not meta.is_controlled_by(pod, job)]
 
     async def _expire(self, job: Object) -> Result:
-        """Delete a finished Job when its time is up."""
+        """Delete a finished Job once its `ttlSecondsAfterFinished` has passed."""
         seconds = job["spec"].get("ttlSecondsAfterFinished")
         if seconds is None or meta.is_deleting(job):
             return DONE
@@ -174,7 +178,7 @@ class JobController(Controller):
         return DONE
 
     def _record_changes(self, job: Object, status: Object) -> None:
-        """Events for conditions that have changed."""
+        """Record Events for the Job's conditions that have changed."""
         before = (job.get("status") or {}).get("conditions")
         for one in status.get("conditions") or ():
             old = conditions.find(before, one["type"])

@@ -1,4 +1,4 @@
-"""How long a Job waits before it replaces a failed pod; pure.
+"""Computes how long a Job waits before it replaces a failed pod. Pure.
 
 Source: the Kubernetes document "Jobs: pod backoff failure policy".
 """
@@ -11,23 +11,25 @@ from podling.controlplane.controllers.batch.job_tally import Tally
 from podling.kube.objects import meta
 
 CAP = 600.0
-"""Seconds."""
+"""Longest backoff, in seconds."""
 DOUBLINGS = 20
-"""After so many, any first delay has reached CAP."""
+"""Number of doublings after which any first delay has reached CAP."""
 SKEW = 60.0
-"""Seconds. A time further in the future was recorded before the clock was set back."""
+"""A time more than this many seconds in the future was recorded before the clock was set back."""
 
 
 @dataclass(frozen=True, slots=True)
 class Streak:
-    """The failures of a Job since its last success, which outlast their pods."""
+    """A Job's pod failures since its last success. They are remembered after the pods are gone."""
 
     failures: Mapping[str, float] = field(default_factory=dict)
-    """By the pod's uid, when it failed; like `succeeded`, in seconds since the Unix epoch."""
+    """The time of each failure by pod UID. Like `succeeded`, it is in seconds since the Unix
+    epoch.
+    """
     succeeded: float = 0.0
 
     def including(self, tally: Tally, now: float) -> "Streak":
-        """With the pods that there are now."""
+        """Return the streak updated with the Job's current pods."""
         done = (pod for pod in tally.pods if pod_state.phase(pod) == "Succeeded")
         successes = (self.succeeded, *map(pod_state.finished_at, done))
         succeeded = max((time for time in successes if time <= now + SKEW), default=0.0)
@@ -39,13 +41,15 @@ class Streak:
         return Streak(latest, succeeded)
 
     def wait(self, now: float, backoff: float) -> float:
-        """See `remaining`."""
+        """Return the seconds until the next pod may be created; see `remaining`."""
         last = max((time for time in self.failures.values() if time <= now + SKEW), default=0.0)
         return remaining(len(self.failures), last, now, backoff)
 
 
 def remaining(failures: int, last: float, now: float, backoff: float) -> float:
-    """Seconds until the next pod: `backoff` after the `last` failure, doubled for each earlier."""
+    """Return the seconds left of a backoff that starts at the `last` failure and doubles per
+    failure.
+    """
     if not failures or last > now + SKEW:
         return 0.0
     return max(0.0, last + min(CAP, backoff * 2.0 ** min(failures - 1, DOUBLINGS)) - now)

@@ -1,13 +1,14 @@
-"""What a Job does next: which pods it creates, deletes and counts, and how it ends; pure.
+"""Plans a Job's next step: which pods it creates, deletes and counts, and how it ends. Pure.
 
-Every pod that ends is counted once, even if a controller dies at any point. A finalizer keeps the
-pod until that is done, in three steps that each may be repeated:
+Every finished pod is counted exactly once, even if the controller dies at any point. A finalizer
+keeps the pod until it is counted, in three steps that are each safe to repeat:
 
-    the pod ends                                 its uid goes into status.uncountedTerminatedPods
-    the status has its uid                       its finalizer is taken away
-    its uid is there, and the finalizer is not   the uid goes, and the counter grows by one
+    the pod finishes                           its UID is added to status.uncountedTerminatedPods
+    the status has its UID                     its finalizer is removed
+    the UID is listed, the finalizer is gone   the UID is removed, and the counter is incremented
 
-Successes of an Indexed Job are counted by index, which needs no uids.
+Successes of an Indexed Job are counted by index, which needs no UIDs.
+
 Source: the Kubernetes document "Jobs", pkg/controller/job.
 """
 
@@ -29,7 +30,7 @@ from podling.kube.objects import conditions, job_indexes, meta, timestamps
 from podling.kube.objects.meta import Object
 
 BURST = 500
-"""The most pods that are created or deleted in one go."""
+"""Most pods created or deleted in one sync."""
 
 SUCCEEDING, COMPLETE = "SuccessCriteriaMet", "Complete"
 FAILING, FAILED = "FailureTarget", "Failed"
@@ -38,7 +39,9 @@ SUSPENDED = "Suspended"
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """How a Job ends: the condition it has until its last pods are gone, and why."""
+    """A Job's outcome: the interim condition that it has until its last pods are gone, and the
+    reason.
+    """
 
     type: str
     reason: str
@@ -51,19 +54,19 @@ class End:
 
 @dataclass(slots=True)
 class JobPlan:
-    """The next step, in the order in which it is to be taken."""
+    """The actions of one sync of a Job, in the order in which they must be taken."""
 
     status: Object
-    """Written first, if it has changed."""
+    """The new status, which is written first if it has changed."""
     streak: Streak
-    """To be remembered for the next plan."""
+    """The Job's consecutive failures, to pass to the next plan."""
     release: list[Object] = field(default_factory=list)
-    """Pods that are counted in the status, whose finalizer can go."""
+    """Pods that the status has counted, whose finalizer can be removed."""
     delete: list[Object] = field(default_factory=list)
     create: list[int | None] = field(default_factory=list)
-    """Completion indexes; None for each pod of a Job without."""
+    """The completion indexes of the pods to create; None for each pod of a non-indexed Job."""
     wait: float = 0.0
-    """Seconds until another look, if that is due without a change."""
+    """Seconds after which to sync again even if nothing changes; 0 if that is not needed."""
 
 
 def is_finished(job: Object) -> bool:
@@ -80,9 +83,10 @@ def to_count(job: Object, pods: Sequence[Object], now: float) -> list[Object]:
 def plan_job(
     job: Object, pods: Sequence[Object], now: float, backoff: float, behind: bool, streak: Streak
 ) -> JobPlan:
-    """`backoff`: seconds before the pod after the first failure; doubles with each further one.
+    """Plan one sync of a Job.
 
-    `behind`: `pods` lack some that were created or deleted, so that no number is certain.
+    `backoff` is the seconds to wait after the first failure, and doubles with each further one.
+    `behind` says that `pods` does not yet show all creates and deletes, so no count is certain.
     """
     tally = Tally(job, pods)
     status = _begun(job, now)
@@ -108,19 +112,21 @@ def _begun(job: Object, now: float) -> Object:
 
 
 def _early_end(job: Object, tally: Tally, now: float) -> End | None:
-    """An end that does not wait for the active pods."""
+    """Return the Job's outcome if it is decided without waiting for the active pods."""
     return _known_end(job) or _failure(job, tally, now) or _success_by_policy(job, tally)
 
 
 def _killed(tally: Tally, end: End | None) -> list[Object]:
-    """The pods that fail with their Job, however they exit."""
+    """Return the unfinished pods that count as failed because their Job fails, however they
+    exit.
+    """
     if end is None or end.type != FAILING:
         return []
     return [pod for pod in tally.unended if job_policies.judge(tally.job, pod).action != IGNORE]
 
 
 def _known_end(job: Object) -> End | None:
-    """What was decided before holds."""
+    """Return the outcome that the Job's conditions already record, which is final."""
     listed = (job.get("status") or {}).get("conditions")
     for kind in (SUCCEEDING, FAILING):
         found = conditions.find(listed, kind)
@@ -154,7 +160,9 @@ def _failure(job: Object, tally: Tally, now: float) -> End | None:
 
 
 def _until_deadline(job: Object, status: Object, now: float) -> float | None:
-    """Seconds that the Job may still be active; None: it has no deadline, or is not active."""
+    """Return the seconds until `activeDeadlineSeconds`; None if it is unset or the Job is not
+    active.
+    """
     deadline, started = job["spec"].get("activeDeadlineSeconds"), status.get("startTime")
     if deadline is None or not started or job["spec"].get("suspend"):
         return None
@@ -162,7 +170,9 @@ def _until_deadline(job: Object, status: Object, now: float) -> float | None:
 
 
 def _restarted_too_often(job: Object, tally: Tally) -> bool:
-    """Containers that are restarted in their pods fail as well."""
+    """Whether container restarts under `restartPolicy: OnFailure` have used up the backoff
+    limit.
+    """
     if job["spec"]["template"]["spec"].get("restartPolicy") != "OnFailure":
         return False
     restarts = sum(
@@ -190,7 +200,7 @@ def _completion(job: Object, tally: Tally) -> End | None:
 
 
 def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float) -> None:
-    """Have as many active pods as there should be."""
+    """Plan the creates and deletes that bring the active pods to the desired number."""
     spec, active = job["spec"], len(tally.active)
     if spec.get("suspend"):
         plan.delete = list(tally.active)
@@ -226,7 +236,9 @@ def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float
 
 
 def _surplus(tally: Tally, count: int, now: float) -> list[Object]:
-    """At least `count` active pods: first those whose index is taken or none of the Job's."""
+    """Return at least `count` active pods to delete, first those with a duplicate or invalid
+    index.
+    """
     extra: list[Object] = []
     kept = pod_ranking.rank_for_deletion(tally.active, (), len(tally.active), now)
     if tally.is_indexed:
@@ -249,7 +261,7 @@ def _pending_indexes(tally: Tally, count: int) -> list[int]:
 
 
 def _account(plan: JobPlan, tally: Tally, end: End | None) -> None:
-    """Count what has ended; see the module's text."""
+    """Count the finished pods in the status, in the steps that the module's docstring describes."""
     status, lists = plan.status, {}
     for key, uids in tally.uncounted.items():
         lists[key] = [uid for uid in uids if uid in tally.held]
@@ -315,4 +327,4 @@ def _set_conditions(
 
 
 _KEPT = ("uncountedTerminatedPods", "ready", "terminating")
-"""Go writes these even when they are empty."""
+"""Status fields that Go writes even when they are empty."""

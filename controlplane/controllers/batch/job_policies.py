@@ -1,4 +1,4 @@
-"""What failed and succeeded pods mean for their Job: its failure and success policies; pure.
+"""Evaluates a Job's pod failure policy and success policy. Pure.
 
 Source: the Kubernetes document "Jobs: pod failure policy" and "success policy".
 """
@@ -14,11 +14,11 @@ IGNORE, FAIL_JOB, FAIL_INDEX, COUNT = "Ignore", "FailJob", "FailIndex", "Count"
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """What the first rule that matches a failed pod says."""
+    """The action of the first pod failure policy rule that matches a failed pod."""
 
     action: str = COUNT
     message: str = ""
-    """Of the action FailJob: why."""
+    """The explanation, if the action is FailJob."""
 
 
 def judge(job: Object, pod: Object) -> Failure:
@@ -42,7 +42,7 @@ def judge(job: Object, pod: Object) -> Failure:
 
 
 def success(job: Object, succeeded: Collection[int]) -> str:
-    """Why the Job has succeeded by its success policy; "" if it has not."""
+    """Return the message if the Job has met its success policy, or else an empty string."""
     completions = job["spec"].get("completions") or 0
     rules = (job["spec"].get("successPolicy") or {}).get("rules") or ()
     for index, rule in enumerate(rules):
@@ -59,7 +59,7 @@ def success(job: Object, succeeded: Collection[int]) -> str:
 
 
 def _exited(pod: Object, codes: Object) -> tuple[str, int] | None:
-    """The first container whose exit code matches, and the code."""
+    """Return the name and exit code of the first container that matches `onExitCodes`, or None."""
     status = pod.get("status") or {}
     for field in ("containerStatuses", "initContainerStatuses"):
         for one in status.get(field) or ():
@@ -73,7 +73,7 @@ def _exited(pod: Object, codes: Object) -> tuple[str, int] | None:
 
 
 def _condition(pod: Object, patterns: Collection[Object]) -> str:
-    """The type of the first condition that matches a pattern."""
+    """Return the type of the first pod condition that matches a pattern; empty if none does."""
     for one in (pod.get("status") or {}).get("conditions") or ():
         for pattern in patterns:
             if (one["type"], one["status"]) == (pattern["type"], pattern.get("status", "True")):

@@ -1,4 +1,4 @@
-"""The pods of a Job, sorted by what became of them; pure."""
+"""Sorts the pods of a Job into active, succeeded and failed. Pure."""
 
 from collections.abc import Sequence
 from functools import cached_property
@@ -16,7 +16,7 @@ INDEX_IGNORED = "batch.kubernetes.io/job-index-ignored-failure-count"
 
 
 class Tally:
-    """The pods of a Job, sorted by what became of them."""
+    """The pods of one Job, sorted into active, succeeded and failed, with the resulting counts."""
 
     def __init__(self, job: Object, pods: Sequence[Object]) -> None:
         self.job, self.pods = job, pods
@@ -38,30 +38,36 @@ class Tally:
         fresh = [pod for pod in held if meta.uid(pod) not in known and self.counts(pod)]
         self.succeeded = [pod for pod in fresh if pod_state.phase(pod) == "Succeeded"]
         self.failed = [pod for pod in fresh if self.is_failed(pod)]
-        """Like `succeeded`, those that are in no counter and no list of the status yet."""
+        """Failed pods that the status neither counts nor lists yet; `succeeded` is the same for
+        successes.
+        """
         self.unended = [
             pod for pod in fresh if not pod_state.is_finished(pod) and not self.is_failed(pod)
         ]
 
     def counts(self, pod: Object) -> bool:
-        """Whether its completion index is one of the Job's."""
+        """Whether the pod's completion index is valid for the Job. Always true for a non-indexed
+        Job.
+        """
         index = index_of(pod)
         return not self.is_indexed or (index is not None and index < (self.completions or 0))
 
     def is_failed(self, pod: Object) -> bool:
-        """A pod that is deleted while it runs failed, too, unless only failed ones are replaced."""
+        """Whether the pod failed. Deletion counts as failure, unless the Job replaces only Failed
+        pods.
+        """
         phase = pod_state.phase(pod)
         deleted = meta.is_deleting(pod) and phase != "Succeeded" and not self.replaces_failed_only
         return phase == "Failed" or deleted
 
     @cached_property
     def counted_failures(self) -> list[Object]:
-        """Those of `failed` that the failure policy does not ignore."""
+        """The pods in `failed` that the pod failure policy does not ignore."""
         return [pod for pod in self.failed if job_policies.judge(self.job, pod).action != IGNORE]
 
     @cached_property
     def failures(self) -> int:
-        """All that count against the back-off limit."""
+        """The total number of failures that count against the backoff limit."""
         old = (self.job.get("status") or {}).get("failed") or 0
         return int(old) + len(self.uncounted["failed"]) + len(self.counted_failures)
 
@@ -73,7 +79,7 @@ class Tally:
 
     @cached_property
     def failed_indexes(self) -> set[int]:
-        """With a back-off limit for each index: those that have used it up."""
+        """The indexes that have failed for good, if the Job has `backoffLimitPerIndex`."""
         limit = self.job["spec"].get("backoffLimitPerIndex")
         if limit is None:
             return set()
@@ -95,9 +101,11 @@ class Tally:
 
     @cached_property
     def to_replace(self) -> dict[int, Object]:
-        """With a back-off limit for each index: the last failed pod of each that gets another.
+        """The last failed pod of each index that will be retried, if the Job has
+        `backoffLimitPerIndex`.
 
-        It keeps its finalizer until then, because it knows how often its index has failed.
+        The pod keeps its finalizer until it is replaced, because it records its index's failure
+        count.
         """
         if self.job["spec"].get("backoffLimitPerIndex") is None:
             return {}
@@ -121,7 +129,7 @@ def index_of(pod: Object) -> int | None:
 
 
 def next_failures(tally: Tally, index: int) -> dict[str, str]:
-    """Annotations of the next pod of `index`: how often it has failed before."""
+    """Return the annotations that tell the next pod of `index` how often the index has failed."""
     last = tally.to_replace.get(index)
     if last is None:
         return {INDEX_FAILURES: "0"}

@@ -1,4 +1,4 @@
-"""ResourceClaims before and after the scheduler: created for pods, released when those are done.
+"""Controllers that create ResourceClaims for pods, and release them when the pods are done.
 
 Source: kube-controller-manager's resource claim controller.
 """

@@ -1,4 +1,4 @@
-"""Releases what pods that are done hold of ResourceClaims.
+"""Releases the ResourceClaims of pods that are done.
 
 a consumer has ended or is gone        its reservation is removed
 that was the last one                  the devices are deallocated, the finalizer removed
@@ -20,9 +20,9 @@ from podling.kube.objects.resource_claims import FINALIZER
 
 
 def plan_status(claim: Object, remaining: list[Object]) -> Object | None:
-    """The status with only the `remaining` consumers; None if there is nothing to write.
+    """Return the claim's status with only the `remaining` consumers, or None if it is unchanged.
 
-    An allocation without the finalizer is not the scheduler's, and stays.
+    An allocation without the finalizer was not made by the scheduler, and is kept.
     """
     changed = remaining != resource_claims.consumers(claim)
     unused = not remaining and (changed or meta.is_deleting(claim))
@@ -32,7 +32,9 @@ def plan_status(claim: Object, remaining: list[Object]) -> Object | None:
 
 
 class ClaimReleaseController(Controller):
-    """Reconciles the keys of ResourceClaims."""
+    """Removes finished pods from each ResourceClaim's reservations, and deallocates unused
+    claims.
+    """
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.RESOURCE_CLAIM, workers=workers)
@@ -71,7 +73,9 @@ class ClaimReleaseController(Controller):
             await self.context.client.delete(self.kind, name, namespace, uid=uid)
 
     async def _is_done(self, namespace: str, reference: Object) -> bool:
-        """Whether that pod will never run (again). One that the cache lacks may only be new."""
+        """Whether the pod will never run again. A pod missing from the cache may be new, so it is
+        read live.
+        """
         pod = self._pods.get(meta.join_key(namespace, reference["name"]))
         if pod is None or meta.uid(pod) != reference["uid"]:
             try:

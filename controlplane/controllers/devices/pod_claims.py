@@ -1,6 +1,6 @@
-"""Creates the ResourceClaims of pods from templates, and reserves claims for pods that are bound.
+"""Creates pods' ResourceClaims from templates, and reserves claims for pods that are already bound.
 
-The scheduler reserves for the pods that it binds; a pod that names its node bypasses it.
+The scheduler reserves claims for the pods that it binds, but a pod that names its node bypasses it.
 """
 
 import contextlib
@@ -24,7 +24,9 @@ USES_INDEX: Final = "controllers/resource-claims"
 
 
 def claims_and_templates(pod: Object) -> list[str]:
-    """The index USES_INDEX: keys of the pod's claims or, until they exist, of their templates."""
+    """Index a pod by the keys of its claims or, until they exist, of their templates
+    (USES_INDEX).
+    """
     return [
         meta.join_key(meta.namespace(pod), name or entry["resourceClaimTemplateName"])
         for entry, name in resource_claims.claims_of(pod)
@@ -32,7 +34,9 @@ def claims_and_templates(pod: Object) -> list[str]:
 
 
 def new_claim(pod: Object, entry_name: str, template: Object) -> Object:
-    """Its name follows from the pod's uid, so that a second attempt cannot create a second one."""
+    """Return the claim to create from a template. Its name derives from the pod's UID, so a retry
+    cannot create a second one.
+    """
     base = f"{meta.name(pod)}-{entry_name}-"[: generated_names.MAX_BASE]
     suffix = generated_names.spelled(zlib.crc32(f"{meta.uid(pod)}/{entry_name}".encode()))
     metadata = {
@@ -46,7 +50,9 @@ def new_claim(pod: Object, entry_name: str, template: Object) -> Object:
 
 
 class PodClaimsController(Controller):
-    """Reconciles the keys of pods."""
+    """Creates each pod's ResourceClaims from their templates, and reserves them once the pod is
+    bound.
+    """
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.POD, workers=workers, name="pod-resource-claims")

@@ -1,10 +1,11 @@
-"""Garbage collection: what has lost all its owners is deleted.
+"""The garbage collector, which deletes objects whose owners are all gone.
 
-    background   the owner is gone; its dependents are found without owner, and deleted
+    background   the owner is deleted first; then its dependents are found and deleted
     foreground   the owner waits (finalizer foregroundDeletion) until its dependents are gone
     orphan       the owner waits (finalizer orphan) until its dependents no longer name it
 
-Owners may name each other in a circle: none waits there for one that waits for it in turn.
+Owner references may form a cycle. An owner never waits for an object that waits for it in turn.
+
 Source: the Kubernetes document "Garbage collection", pkg/controller/garbagecollector.
 """
 
@@ -30,18 +31,18 @@ from podling.kube.objects.meta import Object
 
 @dataclass(frozen=True, slots=True)
 class GarbagePlan:
-    """What to do with one object that has owners."""
+    """The garbage collector's decision about one object that has owners."""
 
     delete: str = ""
-    """The propagation policy to delete it with; empty: it stays."""
+    """The propagation policy to delete the object with; empty if it stays."""
     keep: tuple[Object, ...] | None = None
-    """The owner references that are left to it, if it loses some."""
+    """The owner references to keep, if some must be removed."""
 
 
 def plan_dependent(
     node: Node, owners: Sequence[tuple[Object, Owner]], *, has_dependents: bool
 ) -> GarbagePlan:
-    """Decide about an object by its owner references and the states of the owners."""
+    """Decide whether to delete an object or trim its owner references, given its owners' states."""
     states = {state for _, state in owners}
     if node.deleting or not owners or Owner.UNRESOLVED in states or states == {Owner.SOLID}:
         return GarbagePlan()
@@ -57,7 +58,9 @@ def plan_dependent(
 
 
 class GarbageCollector:
-    """Reconciles uids."""
+    """Deletes objects whose owners are gone, and finishes orphan and foreground deletions, by
+    UID.
+    """
 
     name = "garbage"
 
@@ -82,7 +85,7 @@ class GarbageCollector:
         await self._reconciler.stop()
 
     def observe(self, kind: Kind, informer: Informer, key: str) -> None:
-        """An object of a kind has changed."""
+        """Update the owner graph for a changed object, and enqueue the UIDs that it affects."""
         for uid in sorted(self._graph.observe(kind, key, informer.view(key))):
             self._reconciler.enqueue(uid)
 
@@ -118,7 +121,9 @@ class GarbageCollector:
         return RequeueAfter(PERIOD) if unresolved else DONE
 
     async def _finish_foreground(self, node: Node) -> None:
-        """Let the owner go when nothing that blocks it is left; else see to what is left."""
+        """Enqueue the owner's remaining dependents, and remove its finalizer once none blocks
+        it.
+        """
         for dependent in self._graph.dependents(node.uid):
             if not dependent.deleting:
                 self._reconciler.enqueue(dependent.uid)
@@ -142,7 +147,7 @@ class GarbageCollector:
         await self._patch(node, {"finalizers": kept}, meta.resource_version(obj))
 
     def _read(self, node: Node) -> Object | None:
-        """The object as the cache has it; None if it is gone or another one by now.
+        """Return the cached object, or None if it is gone or was replaced by one with another UID.
 
         Every write to it is conditional on its resourceVersion.
         """

@@ -1,8 +1,10 @@
-"""Namespace deletion: everything in it goes, pods first, and then the namespace itself.
+"""The namespace controller, which empties a terminating namespace and then finalizes it.
 
-A namespace that is being deleted is held by its finalizer `kubernetes`. Its contents are deleted
-kind by kind; while something is left (pods that are stopping, objects with finalizers) or cannot be
-deleted, conditions say so. When nothing is left the finalizer is taken away through `/finalize`.
+A terminating namespace is held by its finalizer `kubernetes`. Its contents are deleted kind by
+kind, pods first. While anything remains (pods that are stopping, objects with finalizers) or cannot
+be deleted, its conditions say so. When nothing is left, the finalizer is removed through
+`/finalize`.
+
 Source: the Kubernetes document "Namespaces", pkg/controller/namespace/deletion.
 """
 
@@ -27,20 +29,24 @@ from podling.kube.objects.meta import Object
 
 FINALIZER = "kubernetes"
 RECHECK = 15.0
-"""Seconds until another look at what remains; informers report what goes."""
+"""Seconds between rechecks of the remaining contents. Informers report deletions sooner."""
 AT_A_TIME = 50
-"""Concurrent deletions."""
+"""Most concurrent deletions."""
 
 
 def deletion_order(served: Sequence[Kind]) -> list[Kind]:
-    """Pods before what they may need while they stop; Events last, since deletions make some."""
+    """Order the namespaced kinds for deletion.
+
+    Pods go before the objects that they may need while stopping. Events go last, since deletions
+    cause some.
+    """
     weight = {kinds.POD: -1, kinds.EVENT: 1, kinds.EVENTS_EVENT: 1}
     namespaced = [kind for kind in served if kind.namespaced]
     return sorted(namespaced, key=lambda kind: weight.get(kind, 0))
 
 
 class NamespaceController:
-    """Reconciles the names of namespaces."""
+    """Deletes the contents of each terminating namespace, and then removes its finalizer."""
 
     name = "namespace"
 
@@ -95,9 +101,10 @@ class NamespaceController:
     async def _delete_contents(
         self, namespace: str
     ) -> tuple[dict[Kind, list[Object]], list[Failure]]:
-        """Delete what there is; returns what has not gone, and what went wrong.
+        """Delete a namespace's contents, and return the objects that remain and the errors.
 
-        One kind that cannot be deleted keeps no other from it, but all wait for pods to end.
+        A kind that cannot be deleted does not block the others, but all kinds wait for the pods to
+        go.
         """
         remaining: dict[Kind, list[Object]] = {}
         failures: list[Failure] = []

@@ -1,7 +1,7 @@
-"""What a namespace says about its deletion while it waits for its contents to go. Pure.
+"""Computes the conditions of a terminating namespace that waits for its contents to go. Pure.
 
-Source: pkg/controller/namespace/deletion, its reasons and messages included. Kinds are built in
-here, so to discover them and to parse their group versions never fails.
+Source: pkg/controller/namespace/deletion, including its reasons and messages. Kinds are built in
+here, so discovering them and parsing their group versions never fails.
 """
 
 from collections import Counter
@@ -18,7 +18,9 @@ Remaining = Mapping[Kind, Sequence[Object]]
 
 
 class Verdict(NamedTuple):
-    """One condition: the reason and message that all is well, and the reason that it is not."""
+    """A namespace deletion condition: its type, its success reason and message, and its failure
+    reason.
+    """
 
     type: str
     well: str
@@ -61,7 +63,7 @@ FINALIZERS: Final = Verdict(
 def plan_conditions(
     namespace: Object, remaining: Remaining, failures: Iterable[str], now: float
 ) -> list[Object]:
-    """`failures`: errors of deleting the contents; `now` in seconds since 1970."""
+    """Return the namespace's conditions. `failures` are deletion errors, and `now` is Unix time."""
     troubles = {
         DISCOVERY: "",
         PARSING: "",
@@ -106,7 +108,9 @@ def _describe_finalizers(remaining: Remaining) -> str:
 
 
 def _overdue(namespace: Object, remaining: Remaining, now: float) -> list[str]:
-    """Nothing holds these, and yet they have not gone: pods of a node that is silent, say."""
+    """Return errors for objects that remain although nothing holds them, such as pods of a lost
+    node.
+    """
     deleted = timestamps.parse_time(namespace["metadata"]["deletionTimestamp"])
     return [
         f"unexpected items still remain in namespace: {meta.name(namespace)} "
@@ -119,5 +123,5 @@ def _overdue(namespace: Object, remaining: Remaining, now: float) -> list[str]:
 
 
 def _longest_grace(pods: Iterable[Object]) -> int:
-    """Seconds."""
+    """Return the longest termination grace period of the pods, in seconds."""
     return max((pod["spec"].get("terminationGracePeriodSeconds") or 0 for pod in pods), default=0)

@@ -1,8 +1,9 @@
-"""What every namespace has from its first moment: an account, and the cluster's root certificate.
+"""Gives every namespace its `default` ServiceAccount and the ConfigMap with the cluster's root CA.
 
-Both are created again when they are deleted, and the certificate is restored when a client
-changes it. Source: the Kubernetes documents "Service Accounts" and "Configure Service Accounts for
-Pods", the controllers serviceaccount and root-ca-publisher.
+Both are recreated if they are deleted, and the certificate is restored if a client changes it.
+
+Source: the Kubernetes documents "Service Accounts" and "Configure Service Accounts for Pods", and
+the controllers serviceaccount and root-ca-publisher.
 """
 
 from podling.controlplane.controllers.context import ControllerContext
@@ -49,12 +50,14 @@ def root_ca(namespace: str, certificate: str) -> Object:
 
 
 class NamespaceContentsController:
-    """Reconciles the names of namespaces."""
+    """Maintains the `default` ServiceAccount and the `kube-root-ca.crt` ConfigMap of each
+    namespace.
+    """
 
     name = "namespace-contents"
 
     def __init__(self, context: ControllerContext, workers: int, certificate: str) -> None:
-        """`certificate`: the root certificate as PEM; empty: none is published."""
+        """`certificate` is the root CA certificate in PEM. If it is empty, none is published."""
         self._client = context.client
         self._certificate = certificate
         self._namespaces = context.informers.informer(kinds.NAMESPACE)

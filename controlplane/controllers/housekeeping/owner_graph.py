@@ -1,11 +1,11 @@
-"""Who owns whom, as far as the caches show. Pure.
+"""The garbage collector's graph of owners and dependents, as the caches show it. Pure.
 
-deployment d (uid 1)  <-  replica set r (uid 2)  <-  pods p, q (uid 3, 4)
+    deployment d (uid 1)  <-  replica set r (uid 2)  <-  pods p, q (uid 3, 4)
 
-r goes     p and q are to be looked at: their owner is absent
-d goes     r is to be looked at; when r is deleted, p and q follow
+    r is deleted     p and q must be checked, because their owner is absent
+    d is deleted     r must be checked; when r is deleted, p and q follow
 
-Only uids count here. Whether a reference leads anywhere is `owner_lookup`'s to say.
+Only UIDs matter here. `owner_lookup` decides whether a reference points to an existing owner.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,17 +19,17 @@ from podling.kube.objects import meta
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 _NONE: frozenset[str] = frozenset()
-"""Shared by all nodes, since an empty set takes 216 bytes."""
+"""One empty set shared by all nodes, because each would take 216 bytes."""
 
 
 class Node(Struct, frozen=True):
-    """What is remembered of an object that owns or is owned."""
+    """One object in the owner graph, with only the metadata that garbage collection needs."""
 
     kind: Kind
     key: str
     uid: str
     owners: tuple[str, ...]
-    """Uids."""
+    """The UIDs of the object's owners."""
     blocks: frozenset[str]
     """Uids of owners whose foreground deletion the object blocks (`blockOwnerDeletion`)."""
     deleting: bool
@@ -55,14 +55,14 @@ class OwnerGraph:
         return self._nodes.get(uid)
 
     def dependents(self, uid: str) -> Iterator[Node]:
-        """What names this uid as an owner, in order of uid."""
+        """Yield the objects that name this UID as an owner, ordered by UID."""
         for dependent in sorted(self._dependents.get(uid, ())):
             yield self._nodes[dependent]
 
     def blocking(self, uid: str) -> list[Node]:
-        """What the foreground deletion of an object waits for: the dependents that block it.
+        """Return the dependents that block an object's foreground deletion.
 
-        A dependent that waits for the object in turn, in a circle of owners, does not count.
+        A dependent that itself waits for the object, in a cycle of owners, does not count.
         """
         waiting = self._waiting_for(uid)
         return [
@@ -83,7 +83,9 @@ class OwnerGraph:
         return found
 
     def _blocked_by(self, dependent: Node) -> set[str]:
-        """Uids of the owners that wait for an object: none that lies in another namespace."""
+        """Return the UIDs of the owners that an object blocks, ignoring those in other
+        namespaces.
+        """
         reachable = ("", meta.split_key(dependent.key)[0])
         return {
             uid
@@ -92,7 +94,9 @@ class OwnerGraph:
         }
 
     def observe(self, kind: Kind, key: str, obj: Mapping[str, Any] | None) -> set[str]:
-        """The cache shows this now (None: gone); returns the uids that are to be looked at."""
+        """Update the graph for an object (None if it is gone), and return the UIDs that must be
+        checked.
+        """
         before = self._nodes.get(self._uids.get((kind, key), ""))
         affected: set[str] = set()
         if before is not None and (obj is None or meta.uid(obj) != before.uid):

@@ -1,15 +1,16 @@
-"""What becomes of an owner reference: is the owner there, is it going, was it ever?
+"""Resolves an owner reference to the owner's state: present, absent, waiting or unresolvable.
 
-An owner lies in the namespace of what it owns, or in none:
+An owner is either in its dependent's namespace or cluster-scoped:
 
     pod web/p           names  replica set web/r     looked up in web
     pod web/p           names  node n                looked up in no namespace
     config map web/c    names  config map db/d       looked up in web, so it is absent
     namespace web       names  config map db/d       cannot be looked up: never collected for it
 
-The cache suffices to say that an owner is there and staying. Every other state may have the
-dependent deleted, and is confirmed by a live GET. An owner whose kind is not served is absent if
-that kind's CustomResourceDefinition was deleted, and unresolved otherwise.
+The cache is enough to show that an owner exists and is staying. Any other state may get the
+dependent deleted, so it is confirmed by a live GET. An owner whose kind is not served is absent if
+that kind's CRD was deleted, and unresolved otherwise.
+
 Source: pkg/controller/garbagecollector, `isDangling`.
 """
 
@@ -27,7 +28,7 @@ from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 
 REMEMBERED = 1000
-"""Absent owners, and invalid references that were reported."""
+"""Most absent owners, and most reported invalid references, that are remembered."""
 
 
 class Owner(Enum):
@@ -60,7 +61,9 @@ class OwnerLookup:
         self._removed.stop()
 
     async def state(self, reference: Object, dependent: Object) -> Owner:
-        """Raises ApiError or TransportError if it cannot be found out now."""
+        """Return the state of a dependent's owner. Raises ApiError or TransportError if the lookup
+        fails.
+        """
         type_ = reference.get("apiVersion", ""), reference.get("kind", "")
         kind = self._served.find(*type_)
         if kind is None:
@@ -120,7 +123,7 @@ class _Recent:
         return thing in self._things
 
     def add(self, thing: Hashable) -> bool:
-        """Whether it is news."""
+        """Add an entry, and return whether it was new."""
         if thing in self._things:
             return False
         self._things[thing] = None

@@ -1,7 +1,7 @@
-"""Pods of nodes that no longer exist are removed: no kubelet is left to stop them.
+"""Pod garbage collection for deleted nodes, whose pods have no kubelet left to stop them.
 
-For the same reason a pod that is deleted before it has a node is marked as failed here.
-The control plane's own are left alone: they are on replicas, which are no Nodes.
+For the same reason, a pod that is deleted before it has a node is marked as failed here. The
+control plane's own pods are left alone: they run on replicas, which are not Nodes.
 
 Source: the Kubernetes document "Pod Lifecycle: garbage collection of Pods".
 """
@@ -22,12 +22,14 @@ UNSCHEDULED = "(unscheduled)"
 
 
 class PodGcController:
-    """Reconciles the names of nodes that pods are bound to."""
+    """Deletes the pods that are bound to nodes that no longer exist. Its keys are node names."""
 
     name = "pod-gc"
 
     def __init__(self, context: ControllerContext, workers: int, quarantine: float) -> None:
-        """`quarantine`: seconds that a missing node has to come back, under the same name."""
+        """`quarantine` is the seconds that a missing node is given to come back under the same
+        name.
+        """
         self._context = context
         self._client = context.client
         self._quarantine = quarantine

@@ -1,4 +1,4 @@
-"""Pods that have ended are kept to be looked at, up to a number; then the oldest go.
+"""Pod garbage collection for finished pods: above a threshold, the oldest are deleted.
 
 Source: the page "Pod Lifecycle", section "Garbage collection of Pods"; pkg/controller/podgc.
 """
@@ -16,21 +16,21 @@ from podling.kube.objects.meta import Object
 
 FINISHED_INDEX, FINISHED = "controllers/finished", "finished"
 SETTLE_SECONDS = 0.5
-"""For which pods that end are gathered before they are counted."""
+"""Seconds to wait for more pods to finish before counting them."""
 
 
 def by_end(pod: Object) -> list[str]:
-    """The index FINISHED_INDEX."""
+    """Index all finished pods under the one value FINISHED (FINISHED_INDEX)."""
     return [FINISHED] if pod_state.is_finished(pod) else []
 
 
 class FinishedPodsController:
-    """Reconciles the one key FINISHED: all pods that have ended."""
+    """Deletes the oldest finished pods when there are too many. Its only key is FINISHED."""
 
     name = "pod-gc-finished"
 
     def __init__(self, context: ControllerContext, threshold: int) -> None:
-        """`threshold`: how many are kept; 0: all."""
+        """`threshold` is the number of finished pods to keep; 0 keeps all."""
         self._client = context.client
         self._threshold = threshold
         self._pods = context.informers.informer(kinds.POD)
@@ -67,5 +67,7 @@ class FinishedPodsController:
 
 
 def _rank(pod: Object) -> tuple[bool, tuple[str, str]]:
-    """Those that were evicted go first: a controller has replaced them long ago."""
+    """Return the deletion order: evicted pods first, as they were replaced long ago, then the
+    oldest.
+    """
     return (pod.get("status") or {}).get("reason") != "Evicted", pod_state.age_rank(pod)

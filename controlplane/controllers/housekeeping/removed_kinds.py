@@ -1,11 +1,11 @@
-"""Tells a custom kind whose CustomResourceDefinition was deleted from a kind that never existed.
+"""Distinguishes a custom kind whose CRD was deleted from a kind that never existed.
 
-Neither is served, so an owner of such a kind cannot be looked up. But the API server removes a
-definition only after all of its objects, so owners of a deleted kind are known to be gone, while an
-owner of an unknown kind must be left alone, as upstream does.
+Neither is served, so an owner of such a kind cannot be looked up. But the API server removes a CRD
+only after all of its objects, so owners of a deleted kind are known to be gone. The dependents of
+an unknown kind must be left alone, as upstream does.
 
 The custom kinds that own something are recorded in a ConfigMap, so that the next leader finishes
-what this one began. Its keys are the names of definitions, and its values are their kinds.
+what this one began. Its keys are CRD names, and its values are their kinds.
 """
 
 import asyncio
@@ -25,14 +25,18 @@ log = logging.getLogger(__name__)
 NAMESPACE: Final = "kube-system"
 RECORD: Final = "garbage-collector-owner-kinds.v1"
 KEPT_SECONDS: Final = 600.0
-"""How long a leader remembers a deleted kind, which is ample time to visit its dependents."""
+"""Seconds for which a leader remembers a deleted kind, which is ample time to visit its
+dependents.
+"""
 _BY_KIND: Final = "group-kind"
 
 GroupKind = tuple[str, str]
 
 
 class RemovedKinds:
-    """Follows the definitions for one term of the garbage collector."""
+    """Tracks which owner kinds have lost their CRD, for one leadership term of the garbage
+    collector.
+    """
 
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
@@ -43,7 +47,9 @@ class RemovedKinds:
         self._recorded: dict[str, str] | None = None
         """The data of the ConfigMap, once it has been read."""
         self._removed: dict[GroupKind, tuple[str, float]] = {}
-        """The definition's name, and the loop time when it was found missing. Oldest first."""
+        """For each removed kind, its CRD's name and the loop time when it was found missing; oldest
+        first.
+        """
         self._obsolete: set[str] = set()
         """Keys to drop from the ConfigMap with its next write."""
 
@@ -74,7 +80,7 @@ class RemovedKinds:
             recorded[name] = kind.kind
 
     async def is_removed(self, api_version: str, kind: str) -> bool:
-        """Whether the kind had a definition and has none now. Raises ApiError or TransportError."""
+        """Whether the kind had a CRD that has been deleted. Raises ApiError or TransportError."""
         async with self._lock:
             await self._load()
         group = api_version.rpartition("/")[0]

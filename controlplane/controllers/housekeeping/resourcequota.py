@@ -1,7 +1,8 @@
-"""Keeps `status.used` of ResourceQuotas: the API servers only ever add to it.
+"""The ResourceQuota controller, which recomputes `status.used`; API servers only ever add to it.
 
-An API server writes an object and what it adds to quotas in one transaction. So a sum of what there
-is after the quota was read is right as long as no one has written to the quota since.
+An API server writes an object and its quota charge in one transaction. So a sum over the objects
+that exist after the quota was read is correct as long as nobody has written the quota since.
+
 Source: the page "Resource Quotas", pkg/controller/resourcequota.
 """
 
@@ -24,13 +25,15 @@ from podling.kube.quota.evaluator import Evaluator
 from podling.kube.quota.evaluators import evaluator_of
 
 SETTLE_SECONDS = 0.1
-"""For which changes of objects are gathered before they are counted."""
+"""Seconds to wait for more object changes before recounting."""
 RESYNC_SECONDS = 300.0
-"""Until a quota is counted again without any change: pods of lost nodes stop counting by time."""
+"""Seconds between recounts without any change, because pods of lost nodes stop counting over
+time.
+"""
 
 
 class ResourceQuotaController:
-    """Reconciles keys of ResourceQuotas."""
+    """Recomputes the status of each ResourceQuota from the objects in its namespace."""
 
     name = "resourcequota"
 
@@ -55,7 +58,9 @@ class ResourceQuotaController:
         await self._reconciler.stop()
 
     def _quota_changed(self, key: str) -> None:
-        """Until its status is complete, an API server refuses what the quota limits."""
+        """Enqueue a quota, immediately if its status is outdated, since API servers refuse writes
+        until then.
+        """
         quota = self._quotas.get(key)
         if quota is not None and _hard(quota) != (quota.get("status") or {}).get("hard"):
             self._reconciler.enqueue(key)
@@ -110,7 +115,7 @@ class ResourceQuotaController:
     def _sum(
         self, quota: Object, objects: Iterable[tuple[Evaluator, Iterable[Object]]]
     ) -> ResourceList:
-        """What the objects that a quota is for use of what it limits."""
+        """Return the total usage of the quota's limited resources by the objects in its scopes."""
         used: ResourceList = {}
         now, hard = self._context.clock(), _hard(quota)
         for evaluator, found in objects:

@@ -12,9 +12,9 @@ from podling.controlplane.controllers.identity import certificate_rules
 from podling.kube.objects.meta import Object
 
 BACKDATE = 300
-"""Seconds: a peer's clock may be a little behind."""
+"""Seconds by which certificates are backdated, because a peer's clock may be a little behind."""
 LIFETIME = 365 * 24 * 3600
-"""Seconds that a certificate is good at most (--cluster-signing-duration)."""
+"""Longest validity of a certificate, in seconds (--cluster-signing-duration)."""
 SHORTEST = 600
 
 _KEY_USAGES = {
@@ -40,18 +40,20 @@ _PURPOSES = {
 
 
 class CertificateAuthority:
-    """The cluster's."""
+    """The cluster's CA, which signs approved CertificateSigningRequests."""
 
     def __init__(self, certificate: bytes, key: bytes) -> None:
-        """Both PEM."""
+        """`certificate` and `key` are the CA's own, both in PEM."""
         self._certificate = x509.load_pem_x509_certificate(certificate)
         loaded = serialization.load_pem_private_key(key, password=None)
         if not isinstance(loaded, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
-            raise ValueError("the key of the authority must be RSA or of an elliptic curve")
+            raise ValueError("the CA key must be an RSA or elliptic curve key")
         self._key = loaded
 
     def sign(self, request: Object, parsed: x509.CertificateSigningRequest, now: float) -> bytes:
-        """The certificate as PEM: subject and names of `parsed`, usages and time of `request`."""
+        """Return a PEM certificate with the subject and names of `parsed`, and `request`'s usages
+        and duration.
+        """
         spec = request["spec"]
         seconds = min(max(spec.get("expirationSeconds") or LIFETIME, SHORTEST), LIFETIME)
         begin = datetime.datetime.fromtimestamp(now - BACKDATE, datetime.UTC)

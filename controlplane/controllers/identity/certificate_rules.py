@@ -1,4 +1,4 @@
-"""What the built-in signers sign, and which requests of nodes are approved without a person. Pure.
+"""The rules of the built-in signers, and for approving kubelets' requests automatically. Pure.
 
 Source: the section "Kubernetes signers" of the Kubernetes document "Certificates and Certificate
 Signing Requests".
@@ -23,12 +23,12 @@ SIGNERS = frozenset({API_CLIENT, KUBELET_CLIENT, KUBELET_SERVING, LEGACY})
 NODES, NODE_PREFIX = "system:nodes", "system:node:"
 HOUR = 3600.0
 KEPT_PENDING = 24 * HOUR
-"""Seconds after which pending requests are deleted; approved and denied ones go after an hour."""
+"""Seconds after which a pending request is deleted. Approved and denied ones go after an hour."""
 _HANDSHAKE = frozenset({"digital signature", "key encipherment"})
 
 
 class Unfit(Exception):
-    """A request that its signer does not sign; the text says why."""
+    """A CertificateSigningRequest breaks its signer's rules. The message says how."""
 
 
 def parse(request: Object) -> x509.CertificateSigningRequest:
@@ -64,7 +64,10 @@ def check(request: Object, parsed: x509.CertificateSigningRequest) -> None:
 
 
 def permission(request: Object, parsed: x509.CertificateSigningRequest) -> str:
-    """The subresource on which creation must be allowed for approval; "" for none."""
+    """Return the subresource that the requester must be allowed to create for automatic approval.
+
+    It is empty if the request is never approved automatically.
+    """
     if request["spec"]["signerName"] != KUBELET_CLIENT:
         return ""
     try:
@@ -76,13 +79,13 @@ def permission(request: Object, parsed: x509.CertificateSigningRequest) -> str:
 
 
 def condition(request: Object, kind: str) -> Object | None:
-    """`Approved`, `Denied` or `Failed`, if it is there."""
+    """Return the request's `Approved`, `Denied` or `Failed` condition, or None."""
     conditions: list[Object] = (request.get("status") or {}).get("conditions") or []
     return next((each for each in conditions if each.get("type") == kind), None)
 
 
 def kept_until(request: Object) -> float:
-    """When the request is to be deleted, in seconds since 1970."""
+    """Return the time at which the request should be deleted, in seconds since 1970."""
     status = request.get("status") or {}
     decided = [each for kind in ("Denied", "Failed") if (each := condition(request, kind))]
     if status.get("certificate") and (approved := condition(request, "Approved")):

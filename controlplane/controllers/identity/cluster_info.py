@@ -1,8 +1,9 @@
-"""ConfigMap `kube-public/cluster-info`: where the cluster is, for who has only a bootstrap token.
+"""Publishes the ConfigMap `kube-public/cluster-info`, for clients that have only a bootstrap token.
 
-Every client may read it. One that holds a token can verify the CA in it: it is signed with each
-token's secret (RFC 7515, with the payload left out). Source: the Kubernetes document
-"Authenticating with Bootstrap Tokens", section "ConfigMap Signing".
+It holds the cluster's address and CA, and anyone may read it. A client with a token can verify the
+CA, because the content is signed with each token's secret (RFC 7515, with a detached payload).
+
+Source: the Kubernetes document "Authenticating with Bootstrap Tokens", section "ConfigMap Signing".
 """
 
 import base64
@@ -27,7 +28,7 @@ SIGNATURE_PREFIX = "jws-kubeconfig-"
 
 
 def kubeconfig(server: str, ca: str) -> str:
-    """A kubeconfig without a user; JSON, which is YAML."""
+    """Return a kubeconfig without a user, written as JSON, which is valid YAML."""
     cluster = {
         "server": server,
         "certificate-authority-data": base64.b64encode(ca.encode()).decode(),
@@ -37,7 +38,7 @@ def kubeconfig(server: str, ca: str) -> str:
 
 
 def signed(content: str, tokens: Iterable[Object], now: float) -> dict[str, str]:
-    """The ConfigMap's data: `content`, and its signature by each token that is to sign."""
+    """Return the ConfigMap's data: `content`, and its signature by each valid signing token."""
     data = {KUBECONFIG: content}
     for secret in tokens:
         token = _decoded(secret)
@@ -49,7 +50,7 @@ def signed(content: str, tokens: Iterable[Object], now: float) -> dict[str, str]
 
 
 def signature(content: str, token_id: str, token_secret: str) -> str:
-    """Clients compute it as well, and compare: every byte counts."""
+    """Return the detached JWS of `content`. Clients recompute it and compare byte for byte."""
     header = _encoded(f'{{"alg":"HS256","kid":"{token_id}"}}'.encode())
     text = f"{header}.{_encoded(content.encode())}".encode()
     digest = hmac.new(token_secret.encode(), text, hashlib.sha256).digest()
@@ -57,7 +58,7 @@ def signature(content: str, token_id: str, token_secret: str) -> str:
 
 
 def end_of(secret: Object) -> float:
-    """When the bootstrap token expires; one whose time cannot be read has expired."""
+    """Return the time at which a bootstrap token expires. An unreadable time counts as expired."""
     expiration = _decoded(secret).get("expiration")
     if not expiration:
         return float("inf")
@@ -68,12 +69,12 @@ def end_of(secret: Object) -> float:
 
 
 class ClusterInfoController:
-    """Reconciles the ConfigMap, and deletes bootstrap tokens whose time is over."""
+    """Maintains the `cluster-info` ConfigMap, and deletes expired bootstrap tokens."""
 
     name = "cluster-info"
 
     def __init__(self, context: ControllerContext, server: str, ca: str) -> None:
-        """`server`: the URL of the API server; `ca`: its root certificate, PEM."""
+        """`server` is the API server's URL, and `ca` is its root CA certificate in PEM."""
         self._client = context.client
         self._clock = context.clock
         self._content = kubeconfig(server, ca)

@@ -1,4 +1,6 @@
-"""Aggregated ClusterRoles, such as `admin`, have the rules of those that their selectors choose."""
+"""The controller that fills aggregated ClusterRoles, such as `admin`, with the rules they
+select.
+"""
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Subscriptions
@@ -9,7 +11,9 @@ from podling.kube.objects.cluster_roles import aggregated_rules
 
 
 class ClusterRoleAggregationController:
-    """Reconciles the names of aggregated ClusterRoles."""
+    """Keeps the rules of each aggregated ClusterRole equal to those of the roles that it
+    selects.
+    """
 
     name = "clusterrole-aggregation"
 
@@ -29,7 +33,9 @@ class ClusterRoleAggregationController:
         await self._reconciler.stop()
 
     def _role_changed(self, key: str) -> None:
-        """Any role may be chosen by any that aggregates, now or before its change."""
+        """Enqueue all aggregated roles, since any of them may select the changed role or have
+        selected it.
+        """
         role = self._roles.get(key)
         if role is not None and role.get("aggregationRule"):
             self._aggregated.add(key)

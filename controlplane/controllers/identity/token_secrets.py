@@ -1,8 +1,9 @@
-"""Secrets of type `kubernetes.io/service-account-token`: tokens that do not end by themselves.
+"""Fills in Secrets of type `kubernetes.io/service-account-token` with non-expiring tokens.
 
-Who creates one names an account by an annotation, and gets token, CA and namespace written into it.
-It goes with its account. Source: the Kubernetes document "Managing Service Accounts", the token
-controller.
+The creator names a ServiceAccount in an annotation, and the token, CA and namespace are written
+into the Secret. It is deleted with its account.
+
+Source: the Kubernetes document "Managing Service Accounts", the token controller.
 """
 
 import base64
@@ -29,11 +30,15 @@ ISSUER = "kubernetes/serviceaccount"
 
 @dataclass(frozen=True, slots=True)
 class Delete:
-    """The Secret's account is gone, or another one has its name."""
+    """The decision to delete a token Secret, because its ServiceAccount is gone or was
+    recreated.
+    """
 
 
 def plan(secret: Object, account: Object | None, ca: str) -> Object | Delete | None:
-    """The Secret as it should be, without its token if it has none; None if it is."""
+    """Return the desired Secret, still without a token if it had none; None if nothing must
+    change.
+    """
     given = meta.annotations(secret).get(ACCOUNT_UID)
     if account is None or (given and given != meta.uid(account)):
         return Delete()
@@ -47,7 +52,7 @@ def plan(secret: Object, account: Object | None, ca: str) -> Object | Delete | N
 
 
 def claims(secret: Object, account: Object) -> Object:
-    """What the token of `secret` says."""
+    """Return the JWT claims of the token for `secret`."""
     namespace, name = meta.namespace(account), meta.name(account)
     return {
         "iss": ISSUER,
@@ -60,12 +65,14 @@ def claims(secret: Object, account: Object) -> Object:
 
 
 class TokenSecretsController:
-    """Reconciles the keys of these Secrets."""
+    """Fills in each service account token Secret, and deletes those whose account is gone."""
 
     name = "serviceaccount-token"
 
     def __init__(self, context: ControllerContext, key: bytes, ca: str) -> None:
-        """`key`: PEM, the one that the API servers sign with; `ca`: the root certificate."""
+        """`key` is the PEM key that the API servers sign tokens with, and `ca` is the root CA
+        certificate.
+        """
         self._client = context.client
         self._ca = ca
         loaded = serialization.load_pem_private_key(key, password=None)
@@ -110,7 +117,7 @@ class TokenSecretsController:
         return DONE
 
     async def _account(self, secret: Object) -> Object | None:
-        """One that the cache does not know may have been created a moment ago."""
+        """Return the Secret's ServiceAccount, or None. One missing from the cache is read live."""
         if (found := self._accounts.get(_account_key(secret))) is not None:
             return found
         namespace, name = meta.split_key(_account_key(secret))

@@ -1,1 +1,1 @@
-"""Nodes: pod networks, health, taints and eviction, instances of a cloud provider."""
+"""Controllers of nodes: pod CIDRs, health, taints and eviction, cloud instances and autoscaling."""

@@ -1,4 +1,4 @@
-"""Cloud nodes: a Node whose instance is gone is deleted, and each says what its instance is.
+"""Keeps Nodes in sync with their cloud instances, and deletes a Node whose instance is gone.
 
 Source: cloud-controller-manager's node and node lifecycle controllers.
 """
@@ -13,11 +13,11 @@ from podling.kube.objects import conditions, meta
 from podling.kube.objects.errors import NotFound
 
 RECHECK = 5.0
-"""Seconds between two looks at a node that is not ready: its instance may have been deleted."""
+"""Seconds between checks of a node that is not ready, whose instance may have been deleted."""
 
 
 class CloudNodeController(Controller):
-    """Reconciles the names of Nodes."""
+    """Records each Node's cloud instance in the Node, and deletes Nodes whose instance is gone."""
 
     def __init__(self, context: ControllerContext, provider: CloudProvider) -> None:
         super().__init__(context, kinds.NODE, name="cloud-node")

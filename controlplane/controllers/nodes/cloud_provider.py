@@ -1,4 +1,4 @@
-"""What a cluster needs of the place where its nodes run (upstream: the cloud provider interface).
+"""The cloud provider interface, through which controllers list, create and delete machines.
 
 A provider is handed to the controllers by their caller; `podling.launcher.this_machine` is
 the one of a cluster on one machine.
@@ -9,17 +9,19 @@ from typing import Protocol
 
 
 class CloudProvider(Protocol):
-    """Whatever it raises is logged, and the call made again later."""
+    """Manages the instances that nodes run on. Any exception is logged, and the call is retried."""
 
     @property
     def name(self) -> str:
         """The scheme of `spec.providerID`."""
 
     async def instances(self) -> Mapping[str, bool]:
-        """The names of all instances, each the name of its Node; True: made by the autoscaler."""
+        """Return all instance names, which equal their Node names, with whether the autoscaler made
+        each.
+        """
 
     async def create_instance(self) -> str:
         """Start an instance whose node will register itself; returns its name."""
 
     async def delete_instance(self, name: str) -> None:
-        """End an instance with everything on it."""
+        """Delete an instance and everything on it."""

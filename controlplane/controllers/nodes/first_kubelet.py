@@ -10,7 +10,7 @@ from podling.kube import kinds
 
 
 class AfterFirstKubelet:
-    """Starts a controller when a node has a Lease: a kubelet creates one, a test does not."""
+    """Starts a controller once a node has a Lease, which kubelets create but tests do not."""
 
     def __init__(self, context: ControllerContext, controller: Component) -> None:
         self.name = controller.name

@@ -1,11 +1,12 @@
-"""Node autoscaler: another node when pods fit nowhere, one node less when it can be spared.
+"""The node autoscaler, which adds a node for unschedulable pods and removes unneeded ones.
 
     a pod is Unschedulable, and an empty node like the others would take it    create an instance
-    an instance that was created so has been unneeded for a while              drain it, delete it
+    an autoscaled instance has been unneeded for a while                       drain it, delete it
     its node has not registered in time                                        delete it
 
-One step at a time: while a new node is on its way, no other is created. A taint marks the node
-that is being drained, so that the next leader goes on with it. `node_fit` decides.
+It takes one step at a time: while a new node is starting, no other is created. A taint marks the
+node that is being drained, so that the next leader can continue. `node_fit` makes the decisions.
+
 Source: the Kubernetes document "Node Autoscaling".
 """
 
@@ -34,22 +35,24 @@ log = logging.getLogger(__name__)
 
 DRAINING = "ToBeDeletedByClusterAutoscaler"
 PERIOD = 2.0
-"""Seconds between two looks while a node is on its way or idle."""
+"""Seconds between checks while a node is starting or idle."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeAutoscalerConfig:
-    """Named after the cluster autoscaler's flags."""
+    """The node autoscaler's settings, named after the cluster autoscaler's flags."""
 
     max_nodes: int
     scale_down_unneeded_time: float = 600.0
-    """Seconds that a node has to be idle before it goes."""
+    """Seconds that a node must be unneeded before it is removed."""
     max_node_provision_time: float = 300.0
-    """Seconds for which a new instance is waited for."""
+    """Seconds to wait for a new instance's node."""
 
 
 class NodeAutoscaler:
-    """Reconciles one key: the cluster."""
+    """Adds and removes nodes through the cloud provider. Its only key stands for the whole
+    cluster.
+    """
 
     name = "node-autoscaler"
 
@@ -109,9 +112,10 @@ class NodeAutoscaler:
     async def _await_instances(
         self, added: Sequence[str], hosts: Mapping[str, Host], pods: Sequence[Object]
     ) -> bool:
-        """Whether one is starting and still in time. Deletes those that did not even register.
+        """Return whether an instance is still starting in time, and delete those that never
+        registered.
 
-        A node that registered and does not become ready goes as any other that is unneeded.
+        A node that registered but does not become ready is removed like any other unneeded node.
         """
         now, limit = asyncio.get_running_loop().time(), self._config.max_node_provision_time
         starting = [name for name in added if name not in hosts or _is_starting(hosts[name].node)]
@@ -163,7 +167,9 @@ class NodeAutoscaler:
         await self._context.client.update(kinds.NODE, {**node, "spec": spec})
 
     async def _drain(self, host: Host) -> None:
-        """Evict what disruption budgets allow; delete the node when nothing is left on it."""
+        """Evict the node's pods as disruption budgets allow, and delete the node once it is
+        empty.
+        """
         client, name = self._context.client, meta.name(host.node)
         for pod in filter(pod_state.is_active, host.workload):
             eviction = {

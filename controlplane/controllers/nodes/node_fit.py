@@ -1,8 +1,9 @@
-"""Whether another node would help a pod, and whether a node can be spared. Pure.
+"""Estimates whether a new node would help a pod, and whether a node can be removed. Pure.
 
-These are cautious estimates of what the scheduler will decide: where a pod depends on other pods,
-only an empty node is assumed to take it, and it is never moved. A new node is in the same zone, and
-any other topology domain but the host, as the one that it is modelled on.
+These are cautious guesses at what the scheduler will decide. A pod that depends on other pods is
+assumed to fit only on an empty node, and is never moved. A new node is assumed to share its zone,
+and every topology domain but the host, with the node that it is modeled on.
+
 Source: the FAQ of the Kubernetes cluster autoscaler.
 """
 
@@ -27,7 +28,7 @@ from podling.kube.objects.resource_lists import ResourceList
 HOST_NAME = "kubernetes.io/hostname"
 SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 UTILIZATION_THRESHOLD = 0.5
-"""A node stays while this share of its processors or memory is requested."""
+"""A node is kept while at least this share of its CPU or memory is requested."""
 _LOCAL_VOLUMES = frozenset({"emptyDir", "hostPath"})
 _ONE_POD = resource_lists.parse({"pods": "1"})
 
@@ -41,7 +42,7 @@ class Host:
 
     @property
     def workload(self) -> list[Object]:
-        """The pods that do not come and go with the node."""
+        """The node's pods other than DaemonSet and static pods, which come and go with the node."""
         return [pod for pod in self.pods if _controller_kind(pod) not in ("DaemonSet", "Node")]
 
     @property
@@ -49,7 +50,9 @@ class Host:
         return resource_lists.parse((self.node.get("status") or {}).get("allocatable"))
 
     def twin(self) -> "Host":
-        """What a new node like this one will be: with its daemons, without its taints."""
+        """Return a model of a new node like this one, with its daemon pods but without its
+        taints.
+        """
         labels = {key: text for key, text in meta.labels(self.node).items() if key != HOST_NAME}
         node = {"metadata": {"labels": labels}, "status": self.node.get("status")}
         workload = self.workload
@@ -70,7 +73,7 @@ class Host:
 
 
 def waits_for_node(pod: Object) -> bool:
-    """Whether the scheduler found no node for it, and neither volumes nor victims are the cause."""
+    """Whether the pod is unschedulable, and is waiting neither for volumes nor for a preemption."""
     condition = conditions.of(pod, "PodScheduled") or {}
     return (
         (condition.get("status"), condition.get("reason")) == ("False", "Unschedulable")
@@ -81,13 +84,13 @@ def waits_for_node(pod: Object) -> bool:
 
 
 def needs_node(pod: Object, hosts: Sequence[Host], twin: Host) -> bool:
-    """Whether `twin` would take the pod, while none of `hosts` has got room for it meanwhile."""
+    """Whether the pod would fit on the new node `twin`, and still fits on none of `hosts`."""
     fits = twin.takes(pod) and _suits_topology(pod, hosts, twin)
     return fits and not any(host.takes(pod) for host in hosts)
 
 
 def _suits_topology(pod: Object, hosts: Sequence[Host], twin: Host) -> bool:
-    """Whether the pod would be near the pods that it must be near, and none that it must avoid."""
+    """Whether the pod's required affinity and anti-affinity would hold on the new node `twin`."""
     labels = meta.labels(twin.node)
 
     def found(term: Object, among: Iterable[Host]) -> bool:
@@ -112,7 +115,9 @@ def _suits_topology(pod: Object, hosts: Sequence[Host], twin: Host) -> bool:
 
 
 def _selects(term: Object, pod: Object, other: Object) -> bool:
-    """Whether an affinity term of `pod` means `other`. Any namespace passes a namespaceSelector."""
+    """Whether an affinity term of `pod` matches `other`. A namespaceSelector matches any
+    namespace.
+    """
     namespaces = term.get("namespaces") or [meta.namespace(pod)]
     return (
         ("namespaceSelector" in term or meta.namespace(other) in namespaces)
@@ -122,7 +127,7 @@ def _selects(term: Object, pod: Object, other: Object) -> bool:
 
 
 def is_unneeded(host: Host, others: Sequence[Host]) -> bool:
-    """Whether the node is little used, and all its pods may be evicted and fit on `others`."""
+    """Whether the node is underutilized, and all its pods may be evicted and fit on `others`."""
     pods, targets = list(filter(pod_state.is_active, host.workload)), list(others)
     used, room = _requested(pods), host.allocatable
     for name in used.keys() & room.keys() & {"cpu", "memory"}:
@@ -144,7 +149,9 @@ def holds_volume(name: str, volume: Object) -> bool:
 
 
 def _is_movable(pod: Object) -> bool:
-    """It is replaced when it is evicted, and loses neither data nor work."""
+    """Whether the pod can be evicted safely: it will be replaced, and loses neither data nor
+    work.
+    """
     if (marked := meta.annotations(pod).get(SAFE_TO_EVICT)) is not None:
         return marked == "true"
     local = any(_LOCAL_VOLUMES & volume.keys() for volume in pod["spec"].get("volumes") or ())

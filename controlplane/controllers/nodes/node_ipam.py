@@ -1,4 +1,4 @@
-"""Node IPAM: every node gets a part of the cluster's range for its pods."""
+"""The node IPAM controller, which allocates each node a pod CIDR from the cluster CIDR."""
 
 import heapq
 from collections import Counter
@@ -17,21 +17,23 @@ Network = IPv4Network | IPv6Network
 
 
 class Range:
-    """The cluster's range, cut into parts of equal size."""
+    """The cluster CIDR, divided into subnets ("parts") of equal size."""
 
     def __init__(self, network: str, part_prefix: int) -> None:
-        """`part_prefix`: length of the prefix of one part. Raises ValueError."""
+        """`part_prefix` is the prefix length of one subnet. Raises ValueError."""
         self._network: Network = ip_network(network)
         self._prefix = part_prefix
         if not self._network.prefixlen <= part_prefix <= self._network.max_prefixlen:
-            raise ValueError(f"{network} has no parts with a prefix of {part_prefix} bits")
+            raise ValueError(f"{network} cannot be divided into /{part_prefix} subnets")
 
     @property
     def count(self) -> int:
         return 1 << (self._prefix - self._network.prefixlen)
 
     def overlapping(self, network: str) -> range:
-        """The indexes of the parts that a network overlaps; one set by hand may have any size."""
+        """Return the indexes of the subnets that a network overlaps. One set by hand may have any
+        size.
+        """
         other = ip_network(network, strict=False)
         if other.version != self._network.version:
             return range(0)
@@ -47,24 +49,24 @@ class Range:
 
 
 class Allocator:
-    """Which node holds which parts. No call takes longer for there being more nodes. Pure."""
+    """Tracks which node holds which pod subnets. Calls do not slow down with more nodes. Pure."""
 
     def __init__(self, range_: Range) -> None:
         self._range = range_
         self._held: dict[str, tuple[str, ...]] = {}
         self._holders: Counter[int] = Counter()
         self._next = 1
-        """Every free part between 0 and this index is in `_released`."""
+        """Every free subnet between 0 and this index is in `_released`."""
         self._released: list[int] = []
-        """A heap, whose entries may have been taken again."""
+        """A heap of released subnet indexes, some of which may have been taken again."""
         self._queued: set[int] = set()
-        """The entries of `_released`."""
+        """The entries of `_released`, as a set."""
 
     def held(self, node: str) -> tuple[str, ...]:
         return self._held.get(node, ())
 
     def hold(self, node: str, networks: Collection[str]) -> None:
-        """From now on the node holds exactly these networks."""
+        """Record that the node now holds exactly these networks."""
         before, after = self.held(node), tuple(networks)
         if before == after:
             return
@@ -79,10 +81,11 @@ class Allocator:
             del self._held[node]
 
     def free_part(self, node: str) -> str | None:
-        """The part with the number that the node's name ends with, or else the first free one.
+        """Return the subnet numbered like the end of the node's name if free, or else the first
+        free one.
 
-        Part 0 comes last, so that `node-1`, `node-2` … have the parts that people expect even if
-        they come in another order. Returns None if all parts are taken.
+        Subnet 0 is used last, so that `node-1`, `node-2` and so on get the subnets that people
+        expect even if they register in another order. Returns None if all subnets are taken.
         """
         number = int(node[len(node.rstrip("0123456789")) :] or 0)
         if 0 < number < self._range.count and number not in self._holders:
@@ -104,14 +107,14 @@ class Allocator:
 
 
 def plan_network(range_: Range, node: str, taken: Collection[str]) -> str | None:
-    """The part that a node gets if these networks are taken; see `Allocator.free_part`."""
+    """Return the subnet that a node gets if these networks are taken; see `Allocator.free_part`."""
     allocator = Allocator(range_)
     allocator.hold("", taken)
     return allocator.free_part(node)
 
 
 class NodeIpamController:
-    """Reconciles the names of nodes, one at a time."""
+    """Allocates a pod CIDR to each node, one node at a time."""
 
     name = "node-ipam"
 
@@ -121,7 +124,7 @@ class NodeIpamController:
         self._nodes = context.informers.informer(kinds.NODE)
         self._allocator = Allocator(range_)
         self._waiting: dict[str, None] = {}
-        """Nodes for which no part was left, in order of arrival."""
+        """Nodes for which no subnet was left, in order of arrival."""
         self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
         self._subscriptions = Subscriptions()
 

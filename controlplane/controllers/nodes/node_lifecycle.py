@@ -1,12 +1,14 @@
-"""Node lifecycle: a node that no longer renews its lease is unknown, tainted, and its pods unready.
+"""The node lifecycle controller, which handles nodes that stop renewing their Lease.
 
     lease not renewed for the grace period   conditions become Unknown, pods Ready=False, taints
-    lease renewed, agent says Ready          taints go; the agent makes its pods ready again
+    lease renewed, kubelet reports Ready     taints are removed; the kubelet makes its pods ready
 
-Silence is measured by our own steady clock from the last renewal that we saw, so that clocks of
-machines need not agree. Before a node is declared silent its lease is read once more: this process
-may have been the one that stood still. While too many nodes are unhealthy (it is more likely that
-we were cut off) no pod is evicted. A lease that outlasts the grace period is given its time.
+Silence is measured on this process's monotonic clock from the last renewal that it saw, so the
+clocks of machines need not agree. Before a node is declared silent, its Lease is read once more,
+because this process may have been the one that was paused. While too many nodes are unhealthy, no
+pod is evicted, since it is more likely that the control plane was cut off. A Lease whose duration
+exceeds the grace period is given that longer time.
+
 Source: the Kubernetes document "Nodes: heartbeats", pkg/controller/nodelifecycle.
 """
 
@@ -31,9 +33,9 @@ log = logging.getLogger(__name__)
 
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_DURATION_MAX = 3600
-"""Seconds; no node is believed to be alive for longer without a renewal."""
+"""Longest lease duration that is honored, in seconds."""
 UNHEALTHY_THRESHOLD = 0.55
-"""The share of nodes, as --unhealthy-zone-threshold."""
+"""Share of unhealthy nodes at which eviction stops, like --unhealthy-zone-threshold."""
 _REPORTED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 _SILENT = "Kubelet stopped posting node status."
 _NEVER = "Kubelet never posted node status."
@@ -48,7 +50,11 @@ class NodePlan:
 
 
 def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePlan:
-    """`silent`: its lease expired, grace period included. `evict`: see `taints.wanted`."""
+    """Plan a node's conditions and taints.
+
+    `silent` says that its Lease and the grace period have expired. For `evict`, see
+    `taints.wanted`.
+    """
     status, spec = node.get("status") or {}, node.get("spec") or {}
     listed = list(status.get("conditions") or ())
     shown = listed
@@ -64,9 +70,9 @@ def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePla
 
 
 def may_evict(unhealthy: int, nodes: int, *, partitions: bool) -> bool:
-    """Whether pods are to leave the `unhealthy` of so many `nodes`.
+    """Whether pods may be evicted from unhealthy nodes when `unhealthy` out of `nodes` are.
 
-    Without `partitions` a silent node is dead, however many are, and any other may take its pods.
+    Without `partitions`, a silent node is certainly dead, so eviction needs only one healthy node.
     """
     if partitions and unhealthy > 2 and unhealthy / max(1, nodes) >= UNHEALTHY_THRESHOLD:
         return False
@@ -84,14 +90,16 @@ def _unknown(listed: list[Object], type_: str, now: float) -> list[Object]:
 
 
 class NodeLifecycleController:
-    """Reconciles the names of nodes."""
+    """Marks nodes that stop sending heartbeats as Unknown, and keeps their health taints up to
+    date.
+    """
 
     name = "node-lifecycle"
 
     def __init__(
         self, context: ControllerContext, workers: int, grace: float, *, partitions: bool
     ) -> None:
-        """`grace`: seconds without a renewal after which a node counts as silent."""
+        """`grace` is the seconds without a Lease renewal after which a node counts as silent."""
         self._context = context
         self._client = context.client
         self._grace = grace
@@ -133,7 +141,7 @@ class NodeLifecycleController:
             self._reconciler.enqueue(name)
 
     def _node_changed(self, name: str) -> None:
-        """An agent that posts a status is alive, whether or not it has renewed its lease yet."""
+        """Enqueue a node. A status posted by a silent node's kubelet counts as a heartbeat."""
         node = self._nodes.view(name)
         if node is not None and name in self._silent:
             if taints.ready_status(node) == "Unknown":
@@ -144,7 +152,7 @@ class NodeLifecycleController:
         self._reconciler.enqueue(name)
 
     def _heard(self, name: str, lease: Object) -> bool:
-        """Take note of a lease; whether it was renewed since the last one."""
+        """Record a node's Lease, and return whether it was renewed since it was last seen."""
         spec = lease.get("spec") or {}
         renewed = spec.get("renewTime") or ""
         self._durations[name] = min(spec.get("leaseDurationSeconds") or 0, LEASE_DURATION_MAX)
@@ -155,7 +163,7 @@ class NodeLifecycleController:
         return True
 
     def _remaining(self, name: str) -> float:
-        """Seconds until the node counts as silent; not above 0 if it does."""
+        """Return the seconds until the node counts as silent; zero or less if it already does."""
         now = asyncio.get_running_loop().time()
         # A node that never renewed has the grace period from when it was first seen.
         _, seen = self._renewals.setdefault(name, ("", now))
@@ -197,12 +205,14 @@ class NodeLifecycleController:
 
     def _became_audible(self, name: str) -> None:
         if name in self._silent:
-            log.info("node %s renews its lease again", name)
+            log.info("node %s is renewing its lease again", name)
             self._silent.discard(name)
             self._declared.discard(name)
 
     def _decide_eviction(self, node: Object) -> None:
-        """Whether to evict depends on all nodes together, of which this one may have changed."""
+        """Update the node's health, and decide again whether eviction is allowed, which depends on
+        all nodes.
+        """
         if meta.name(node) in self._silent or taints.ready_status(node) != "True":
             self._unhealthy.add(meta.name(node))
         else:

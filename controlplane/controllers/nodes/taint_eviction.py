@@ -1,9 +1,10 @@
-"""Eviction: pods leave nodes whose NoExecute taints they do not tolerate, when their time is up.
+"""Evicts pods from nodes whose NoExecute taints they do not tolerate, or no longer tolerate.
 
-A pod on a node that can be reached is terminated gracefully. On a node that cannot be reached
-no kubelet can confirm it, so the pod is removed immediately: its replacement should not wait for a
-machine that may never come back. If the node does come back, its agent stops what it should not
-run. Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
+A pod on a reachable node is terminated gracefully. On an unreachable node no kubelet can confirm
+that, so the pod is removed immediately: its replacement should not wait for a machine that may
+never come back. If the node does come back, its kubelet stops the pods that it should not run.
+
+Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 """
 
 import asyncio
@@ -28,7 +29,9 @@ EVICTED = ("DeletionByTaintManager", "Taint manager: deleting due to NoExecute t
 
 @dataclass(frozen=True, slots=True)
 class Eviction:
-    """Delete the pod in `after` seconds (0: now); `force`: without waiting for its node."""
+    """The decision to delete a pod in `after` seconds; with `force`, without waiting for its
+    kubelet.
+    """
 
     after: float
     force: bool
@@ -37,7 +40,7 @@ class Eviction:
 def plan_eviction(
     pod: Object, node: Object, now: float, noticed: float, *, partitions: bool = False
 ) -> Eviction | None:
-    """Whether and when a pod has to leave its node, whose taints were first `noticed` then.
+    """Decide whether and when to evict a pod. `noticed` is when its node's taints were first seen.
 
     With `partitions`, an unreachable node may still run its pods. A StatefulSet's pod then keeps
     its name until the node is deleted or declared out of service, so that it never runs twice.
@@ -59,13 +62,15 @@ def plan_eviction(
 
 
 def _arrival(pod: Object) -> float:
-    """When the pod was bound to its node, or created there."""
+    """Return the time at which the pod was bound to its node, or created on it."""
     bound = (conditions.of(pod, "PodScheduled") or {}).get("lastTransitionTime")
     return timestamps.parse_time(bound or meta.metadata(pod)["creationTimestamp"])
 
 
 class TaintEvictionController:
-    """Reconciles the keys of pods."""
+    """Deletes each pod whose toleration of its node's NoExecute taints is missing or has run
+    out.
+    """
 
     name = "taint-eviction"
 

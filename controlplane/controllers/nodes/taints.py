@@ -1,4 +1,4 @@
-"""Taints that say something about a node's health, and who tolerates them. Pure.
+"""Computes a node's health taints, and how long a pod tolerates them. Pure.
 
 Source: the Kubernetes document "Taints and Tolerations", and the well-known taints.
 """
@@ -18,7 +18,9 @@ PID_PRESSURE = "node.kubernetes.io/pid-pressure"
 NETWORK_UNAVAILABLE = "node.kubernetes.io/network-unavailable"
 
 SHORTEST_STAY = 5
-"""Seconds, of a pod that came after the taint: its successor may be tied to the node as well."""
+"""Minimum seconds before evicting a pod that arrived after the taint, as its successor may do so
+too.
+"""
 
 #: Condition -> the taint it brings while it is True.
 _PRESSURES = {
@@ -31,7 +33,7 @@ _OURS = frozenset({NOT_READY, UNREACHABLE, UNSCHEDULABLE, *_PRESSURES.values()})
 
 
 def ready_status(node: Object) -> str:
-    """True, False or Unknown."""
+    """Return the status of the node's Ready condition: True, False or Unknown."""
     return conditions.status_of(node, "Ready")
 
 
@@ -41,9 +43,10 @@ def has_reported(node: Object) -> bool:
 
 
 def wanted(node: Object, *, evict: bool, now: float) -> list[Object]:
-    """The taints that a node should have: those of others, and ours by its conditions.
+    """Return the taints that a node should have: other parties' taints, plus those for its
+    conditions.
 
-    `evict`: whether pods are to leave a node that is not ready.
+    `evict` says whether a node that is not ready gets NoExecute taints.
     """
     old = list((node.get("spec") or {}).get("taints") or ())
     kept = [taint for taint in old if taint.get("key") not in _OURS]
@@ -78,11 +81,12 @@ def _due(node: Object, *, evict: bool) -> list[tuple[str, str]]:
 def eviction_time(
     tolerations: Sequence[Toleration], evicting: Sequence[Object], noticed: float, arrived: float
 ) -> float | None:
-    """When a pod must leave a node with these NoExecute taints, in seconds since the Unix epoch.
+    """Return the Unix time at which a pod must leave a node with these NoExecute taints; None if
+    never.
 
-    None: never. A toleration without seconds holds for ever, one with 0 or less not at all. Taints
-    that people set do not say since when; for them it counts from when they were `noticed`. A pod
-    that `arrived` after a taint counts from then.
+    A toleration without seconds holds forever, and one with 0 or less not at all. Taints set by
+    people have no timestamp, so they count from when they were `noticed`. For a pod that `arrived`
+    after a taint, the time counts from its arrival.
     """
     times = []
     # A timestamp after `noticed` was written before the clock was set back.

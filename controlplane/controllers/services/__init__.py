@@ -1,1 +1,3 @@
-"""Controllers of what is behind Services: EndpointSlices, Endpoints, and their mirroring."""
+"""Controllers of Services: EndpointSlices, Endpoints, their mirroring, and load balancer
+addresses.
+"""

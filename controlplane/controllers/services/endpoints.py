@@ -1,7 +1,7 @@
-"""From a Service and its pods to endpoints and ports. Pure.
+"""Computes the endpoints and ports of a Service from its pods. Pure.
 
-Pods of one Service may differ in their ports, where a Service's target port is a name: those with
-the same port numbers share slices. Source: the Kubernetes document "EndpointSlices".
+If a Service's target port is a name, its pods may use different port numbers. Pods with the same
+port numbers share slices. Source: the Kubernetes document "EndpointSlices".
 """
 
 from collections.abc import Iterable, Mapping
@@ -34,7 +34,7 @@ def address_types(service: Object) -> list[str]:
 def group_by_ports(
     service: Object, pods: Iterable[Object], zones: Mapping[str, str], family: str
 ) -> dict[Ports, list[Object]]:
-    """The endpoints of one address family; `zones` maps nodes to zones."""
+    """Return the endpoints of one address family, grouped by ports. `zones` maps nodes to zones."""
     groups: dict[Ports, list[Object]] = {}
     for pod in pods:
         address = _address(pod, family)
@@ -45,7 +45,9 @@ def group_by_ports(
 
 
 def resolve_ports(service: Object, pod: Object) -> Ports:
-    """The Service's ports as numbers of this pod; a name that it lacks is left out."""
+    """Resolve the Service's target ports to numbers for this pod. Names that it lacks are left
+    out.
+    """
     resolved = []
     for port in (service.get("spec") or {}).get("ports") or ():
         protocol = port.get("protocol") or "TCP"
@@ -57,7 +59,7 @@ def resolve_ports(service: Object, pod: Object) -> Ports:
 
 
 def endpoint(service: Object, pod: Object, address: str, zones: Mapping[str, str]) -> Object:
-    """One pod behind the Service.
+    """Return the EndpointSlice endpoint for one pod of the Service.
 
     A terminating pod gets no new connections (`ready` is false), but may still be `serving`.
     """
@@ -85,7 +87,7 @@ def endpoint(service: Object, pod: Object, address: str, zones: Mapping[str, str
 
 
 def port_objects(ports: Ports) -> list[Object]:
-    """As an EndpointSlice writes them."""
+    """Return the ports in the format of an EndpointSlice's `ports`."""
     return [
         {
             "name": name,
@@ -98,7 +100,7 @@ def port_objects(ports: Ports) -> list[Object]:
 
 
 def ports_of(slice_: Object) -> Ports:
-    """The inverse of `port_objects`."""
+    """Return the ports of an EndpointSlice; the inverse of `port_objects`."""
     return tuple(
         (
             port.get("name") or "",
@@ -111,7 +113,7 @@ def ports_of(slice_: Object) -> Ports:
 
 
 def slice_labels(service: Object) -> dict[str, str]:
-    """The Service's own labels, and those by which its slices are found."""
+    """Return the labels for a Service's slices: its own, plus those that identify the slices."""
     labels = {
         name: value
         for name, value in meta.labels(service).items()
@@ -140,7 +142,7 @@ def _target(port: Object, protocol: str, pod: Object) -> int | None:
 
 
 def _hostname(service: Object, pod_spec: Object) -> str:
-    """Only a pod with a hostname, in the subdomain of this Service, gets a name of its own."""
+    """Return the pod's hostname if its subdomain is this Service, or else an empty string."""
     if pod_spec.get("subdomain") != meta.name(service):
         return ""
     return str(pod_spec.get("hostname") or "")

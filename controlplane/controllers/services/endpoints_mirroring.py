@@ -1,4 +1,4 @@
-"""Endpoints that people write themselves, for Services without selector, as EndpointSlices.
+"""Mirrors the hand-written Endpoints of Services without a selector into EndpointSlices.
 
 Source: the page "EndpointSlices", section "EndpointSlice mirroring";
 pkg/controller/endpointslicemirroring.
@@ -24,7 +24,7 @@ MANAGER = "endpointslicemirroring-controller.k8s.io"
 SKIP = "endpointslice.kubernetes.io/skip-mirror"
 MIRROR_INDEX = "controllers/mirrored-service"
 CAPACITY = 1000
-"""Addresses that are mirrored of each subset."""
+"""Most addresses mirrored from each subset."""
 _NOT_COPIED = frozenset(
     {
         "endpoints.kubernetes.io/last-change-trigger-time",
@@ -34,7 +34,7 @@ _NOT_COPIED = frozenset(
 
 
 def by_mirrored_service(slice_: Object) -> list[str]:
-    """The index MIRROR_INDEX."""
+    """Index mirrored EndpointSlices by the key of their Service (MIRROR_INDEX)."""
     labels = meta.labels(slice_)
     if labels.get(endpoints.MANAGED_BY) != MANAGER:
         return []
@@ -42,9 +42,9 @@ def by_mirrored_service(slice_: Object) -> list[str]:
 
 
 def plan_mirror(found: Object) -> tuple[list[Object], list[tuple[str, str]]]:
-    """The slices that say what an Endpoints says, and Events about what they leave out.
+    """Return the slices that mirror an Endpoints object, and Events about addresses left out.
 
-    A slice is named after its ports, so that it is found again.
+    A slice is named after its ports, so that it can be found again.
     """
     groups: dict[tuple[str, Ports], dict[str, Object]] = {}
     invalid = skipped = 0
@@ -111,7 +111,7 @@ def _slice(found: Object, family: str, ports: Ports, listed: list[Object]) -> Ob
 
 
 class EndpointsMirroringController:
-    """Reconciles the keys of Endpoints."""
+    """Keeps the mirrored EndpointSlices of each Endpoints object up to date."""
 
     name = "endpoints-mirroring"
 
@@ -172,7 +172,9 @@ class EndpointsMirroringController:
 
 
 def _is_mirrored(found: Object, service: Object) -> bool:
-    """Endpoints of a Service with a selector are made from its slices, not the other way round."""
+    """Whether an Endpoints object should be mirrored. Those of a Service with a selector are not,
+    because they are derived from its slices.
+    """
     leads = "control-plane.alpha.kubernetes.io/leader" in meta.annotations(found)
     skipped = meta.labels(found).get(SKIP) == "true"
     return not (leads or skipped or service["spec"].get("selector") or meta.is_deleting(found))

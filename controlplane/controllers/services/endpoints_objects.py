@@ -1,6 +1,7 @@
-"""Endpoints: what EndpointSlices say, in the older form that many programs still read.
+"""Derives Endpoints objects, the older API that many programs still read, from EndpointSlices.
 
-One object for each Service with a selector, with at most a thousand addresses.
+Each Service with a selector gets one, with at most a thousand addresses.
+
 Source: the page "Service", section "Endpoints (deprecated)"; pkg/controller/endpoint.
 """
 
@@ -23,7 +24,7 @@ CAPACITY = 1000
 
 
 def plan_endpoints(service: Object, slices: Iterable[Object], found: Object | None) -> Object:
-    """The Endpoints as it should be; `found` as it is."""
+    """Return the desired Endpoints object for a Service. `found` is the existing one, if any."""
     subsets, truncated = _subsets(service, slices)
     labels = {**meta.labels(service), MANAGED_BY: MANAGER}
     labels.pop(HEADLESS, None)
@@ -43,7 +44,7 @@ def plan_endpoints(service: Object, slices: Iterable[Object], found: Object | No
 
 
 def _subsets(service: Object, slices: Iterable[Object]) -> tuple[list[Object], bool]:
-    """Addresses by their ports, as many as fit; and whether some did not."""
+    """Return the subsets, with addresses grouped by ports, and whether they had to be truncated."""
     (family, *_) = endpoints.address_types(service)
     groups: dict[Ports, list[Object]] = {}
     for one in slices:
@@ -73,7 +74,7 @@ def _is_ready(endpoint: Object) -> bool:
 
 
 def _is_shown(endpoint: Object) -> bool:
-    """This form does not know pods that still serve while they go."""
+    """Whether an endpoint belongs in Endpoints, which cannot express serving while terminating."""
     return _is_ready(endpoint) or not endpoint["conditions"].get("terminating")
 
 
@@ -90,7 +91,7 @@ def _ports(ports: Ports) -> Object:
 
 
 class EndpointsController:
-    """Reconciles the keys of Services."""
+    """Keeps the Endpoints object of each Service in sync with its EndpointSlices."""
 
     name = "endpoints"
 
@@ -101,7 +102,7 @@ class EndpointsController:
         self._endpoints = context.informers.informer(kinds.ENDPOINTS)
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._abandoned: dict[str, str] = {}
-        """By key of a deleted Service, the uid of the Endpoints that it had then."""
+        """The UID of the Endpoints that a Service had when it was deleted, by the Service's key."""
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers
         )
@@ -119,7 +120,10 @@ class EndpointsController:
         await self._reconciler.stop()
 
     def _service_changed(self, key: str) -> None:
-        """Endpoints that people wrote go with their Service too, but may come before it."""
+        """Enqueue a Service. If it was deleted, note its Endpoints for deletion.
+
+        Hand-written Endpoints are deleted with their Service too, but may be created before it.
+        """
         if self._services.view(key) is None and (found := self._endpoints.view(key)):
             self._abandoned[key] = meta.uid(found)
         self._reconciler.enqueue(key)

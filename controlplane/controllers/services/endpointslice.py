@@ -1,4 +1,6 @@
-"""EndpointSlice: which addresses are behind a Service, and in what state."""
+"""The EndpointSlice controller, which publishes the addresses behind a Service and their
+readiness.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,7 +23,7 @@ SERVICE_INDEX = "controllers/service"
 
 
 def by_service(slice_: Object) -> list[str]:
-    """The index SERVICE_INDEX: the slices that this controller manages, by Service."""
+    """Index the slices that this controller manages by the key of their Service (SERVICE_INDEX)."""
     labels = meta.labels(slice_)
     if labels.get(endpoints.MANAGED_BY) != endpoints.MANAGER:
         return []
@@ -30,7 +32,7 @@ def by_service(slice_: Object) -> list[str]:
 
 @dataclass(slots=True)
 class SlicePlan:
-    """What makes the slices of a Service say what is true."""
+    """The EndpointSlices to create, update and delete for one Service."""
 
     create: list[Object] = field(default_factory=list)
     update: list[Object] = field(default_factory=list)
@@ -45,10 +47,11 @@ def plan_slices(
     capacity: int,
     rng: Random,
 ) -> SlicePlan:
-    """At most `capacity` endpoints in a slice; an endpoint stays in the slice where it is.
+    """Plan a Service's slices, with at most `capacity` endpoints each. Endpoints stay in their
+    slice.
 
     `slices` are all that this controller manages for a Service of this name. Those of an earlier
-    Service, or without owner, are replaced: no one else would ever correct them.
+    Service, or without an owner, are replaced, because nothing else would ever correct them.
     """
     plan, pods = SlicePlan(), list(pods)
     wanted = endpoints.is_managed(service) and not meta.is_deleting(service)
@@ -96,7 +99,9 @@ def _plan_family(
 def _fill(
     found: Sequence[Object], slices: Sequence[Object], capacity: int
 ) -> list[tuple[Object, list[Object]]]:
-    """Each slice with what it is to hold: what it held and still exists, then what is new."""
+    """Pair each slice with its new contents: its endpoints that still exist, then new ones that
+    fit.
+    """
     waiting = {_identity(endpoint): endpoint for endpoint in found}
     filled = []
     for one in sorted(slices, key=meta.name):
@@ -116,7 +121,7 @@ def _rest(
     *,
     keep_empty: bool,
 ) -> list[list[Object]]:
-    """What did not fit, in slices of their own."""
+    """Return the contents of the new slices needed for the endpoints that did not fit."""
     placed = {_identity(endpoint) for _, contents in filled for endpoint in contents}
     rest = [endpoint for endpoint in found if _identity(endpoint) not in placed]
     if not rest and keep_empty:
@@ -158,7 +163,7 @@ def _new_slice(
 
 
 class EndpointSliceController:
-    """Reconciles the keys of Services."""
+    """Keeps the EndpointSlices of each Service in sync with the pods that it selects."""
 
     name = "endpointslice"
 

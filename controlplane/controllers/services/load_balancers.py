@@ -1,7 +1,7 @@
-"""Gives every Service of type LoadBalancer an address of the cluster's pool, as MetalLB does.
+"""Gives every LoadBalancer Service an address from the cluster's pool, as MetalLB does.
 
-The Service's status is the only record. One with a `loadBalancerClass` is left to that class, and
-one with an address from elsewhere to the controller that wrote it.
+The Service's status is the only record. A Service with a `loadBalancerClass` is left to that class,
+and one with an address from outside the pool is left to the controller that wrote it.
 """
 
 from collections.abc import Collection
@@ -17,11 +17,13 @@ from podling.kube.objects.meta import Object
 
 
 class AllocationError(Exception):
-    """The Service gets no address; the text says why."""
+    """No load balancer address can be allocated for the Service. The message says why."""
 
 
 def plan_address(service: Object, pool: IPv4Network, taken: Collection[str]) -> str | None:
-    """The address to write into the status; None: leave it. Raises AllocationError."""
+    """Return the address to write into the Service's status, or None to leave it. Raises
+    AllocationError.
+    """
     spec, current = service["spec"], _ingress(service)
     requested = spec.get("loadBalancerIP")
     if not _is_ours(service) or (current and (not requested or requested in current)):
@@ -50,7 +52,7 @@ def _ingress(service: Object) -> list[str]:
 
 
 class LoadBalancerController:
-    """Reconciles the keys of Services, one at a time."""
+    """Allocates addresses to LoadBalancer Services, one Service at a time."""
 
     name = "load-balancers"
 

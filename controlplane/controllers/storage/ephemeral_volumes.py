@@ -1,4 +1,4 @@
-"""Claims for the `ephemeral` volumes of pods: each belongs to its pod and goes with it.
+"""Creates the PersistentVolumeClaims for pods' `ephemeral` volumes. Each is owned by its pod.
 
 Source: kube-controller-manager's ephemeral volume controller.
 """
@@ -14,7 +14,7 @@ from podling.kube.objects.meta import Object
 
 
 class EphemeralVolumeController(Controller):
-    """Reconciles the keys of pods."""
+    """Creates a PersistentVolumeClaim for each `ephemeral` volume of each pod."""
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.POD, workers=workers, name="ephemeral-volume")
@@ -70,7 +70,7 @@ def new_claim(pod: Object, name: str, template: Object) -> Object:
 
 
 def _pod_of(claim: Object) -> list[str]:
-    """The pod whose claim it is: one that is deleted is made again."""
+    """Return the key of the pod that owns a claim, so that a deleted claim is recreated."""
     owner = meta.controller_of(claim) or {}
     if owner.get("kind") != kinds.POD.kind:
         return []

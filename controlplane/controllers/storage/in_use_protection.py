@@ -1,7 +1,7 @@
-"""Protects claims, volumes and attribute classes from removal while they are in use.
+"""Protects claims, volumes and VolumeAttributesClasses from removal while they are in use.
 
-Admission gives each of them a finalizer; this takes it away. Source: the section "Storage Object in
-Use Protection" of the Kubernetes document "Persistent Volumes".
+Admission gives each of them a finalizer, and this controller removes it. Source: the section
+"Storage Object in Use Protection" of the Kubernetes document "Persistent Volumes".
 """
 
 import contextlib
@@ -18,11 +18,13 @@ from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 
 RECHECK = 5.0
-"""Seconds: a user that the cache does not show may be gone before it ever does."""
+"""Seconds between rechecks. A user found only by a live read may be gone before the cache sees
+it.
+"""
 
 
 def claims_of_pod(pod: Object) -> list[str]:
-    """The keys of the claims whose volumes a pod has, or is about to have, on its node."""
+    """Return the keys of the claims that a scheduled, unfinished pod uses."""
     spec = pod.get("spec") or {}
     if not pod_state.node_name(pod) or pod_state.is_finished(pod):
         return []
@@ -36,13 +38,13 @@ def claims_of_pod(pod: Object) -> list[str]:
 
 
 def bound_volume(volume: Object) -> list[str]:
-    """The volume itself while it belongs to a claim."""
+    """Return the volume's own key if it is Bound, which counts as being in use."""
     is_bound = (volume.get("status") or {}).get("phase") == "Bound"
     return [meta.name(volume)] if is_bound else []
 
 
 def attributes_class(obj: Object) -> list[str]:
-    """The class that a claim or a volume has, or is to get."""
+    """Return the VolumeAttributesClasses that a claim or volume has or requests."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     named = (spec.get("volumeAttributesClassName"), status.get("currentVolumeAttributesClassName"))
     return [name for name in named if name]
@@ -65,11 +67,13 @@ PROTECTED: Mapping[Kind, tuple[str, Mapping[Kind, Relate]]] = {
         },
     ),
 }
-"""Kind -> its finalizer, and for each kind of user the keys of what one of them uses."""
+"""For each protected kind: its finalizer, and for each kind that can use it, a function that
+returns the keys in use.
+"""
 
 
 class InUseProtectionController:
-    """Reconciles the keys of one of the `PROTECTED` kinds."""
+    """Removes the protection finalizer from deleted objects of one `PROTECTED` kind once unused."""
 
     def __init__(self, context: ControllerContext, kind: Kind, workers: int) -> None:
         self._finalizer, uses = PROTECTED[kind]
@@ -117,7 +121,7 @@ class InUseProtectionController:
         return DONE
 
     async def _has_uncached_user(self, obj: Object) -> bool:
-        """Read from the server, since the loss of a volume cannot be undone."""
+        """Whether a live list shows a user of the object. The loss of a volume cannot be undone."""
         for informer, relate in self._users:
             if informer.kind != self._kind:
                 users = await self._client.list(informer.kind, meta.namespace(obj))

@@ -1,8 +1,8 @@
 """Binds PersistentVolumeClaims to PersistentVolumes.
 
-The volume is written first: a crash in between leaves a volume that names its claim, and the
-next look at the claim finishes the binding. `volume_claims` decides, `volume_reclaim` looks after
-volumes, and an annotation tells a provisioner that it has to make one.
+The volume is written first. A crash in between leaves a volume that names its claim, and the
+claim's next sync finishes the binding. `volume_claims` makes the decisions, `volume_reclaim`
+handles volumes, and an annotation tells a provisioner that it has to create one.
 """
 
 from typing import Any
@@ -33,19 +33,19 @@ WAITING = (
 
 
 def by_class(claim: Object) -> list[str]:
-    """The index UNBOUND_INDEX: claims that have no volume, by their class."""
+    """Index unbound claims by their StorageClass (UNBOUND_INDEX)."""
     return [] if volumes.is_bound(claim) else [volumes.class_of(claim)]
 
 
 def awaited_claims(pod: Object) -> list[str]:
-    """The index CONSUMER_INDEX: pods that wait for a node, by the keys of their claims."""
+    """Index unscheduled pods by the keys of their claims (CONSUMER_INDEX)."""
     if pod_state.node_name(pod) or pod_state.is_finished(pod):
         return []
     return [meta.join_key(meta.namespace(pod), name) for _, name in volumes.claims_of(pod)]
 
 
 class ClaimBindingController(Controller):
-    """Reconciles the keys of PersistentVolumeClaims."""
+    """Binds each PersistentVolumeClaim to a volume, or asks a provisioner to create one."""
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.PERSISTENT_VOLUME_CLAIM, workers=workers)
@@ -60,13 +60,17 @@ class ClaimBindingController(Controller):
         self.also(self._classes, self._members)
 
     def _claimants(self, volume: Object) -> list[str]:
-        """The claims that have the volume, and those that may take a free one."""
+        """Return the key of the volume's claim, or, for a free volume, of the unbound claims of its
+        class.
+        """
         if reference := volume["spec"].get("claimRef"):
             return [volumes.claim_key(reference)]
         return self.owners.keys_by_index(UNBOUND_INDEX, volumes.class_of(volume))
 
     def _members(self, storage_class: Object) -> list[str]:
-        """Claims that wait for the class, and those that wait for a default one."""
+        """Return the keys of the unbound claims of this class, and of those that have no class
+        yet.
+        """
         names = (meta.name(storage_class), "")
         return [key for name in names for key in self.owners.keys_by_index(UNBOUND_INDEX, name)]
 
@@ -91,7 +95,9 @@ class ClaimBindingController(Controller):
         return DONE
 
     def _candidates(self, claim: Object) -> list[Object]:
-        """The volume that the claim names, those that name it, and the free ones of its class."""
+        """Return the volume that the claim names, those that name the claim, and free ones of its
+        class.
+        """
         named = self._volumes.get(claim["spec"].get("volumeName") or "")
         found = [named] if named is not None else []
         found += self._volumes.by_index(volumes.INDEX, meta.key(claim))
@@ -103,7 +109,9 @@ class ClaimBindingController(Controller):
         return {meta.name(each): each for each in self._classes.objects()}
 
     async def _bind(self, volume: Object, claim: Object) -> None:
-        """Write both halves and both phases; what is so already is not written."""
+        """Bind the volume and the claim to each other and set both phases, skipping needless
+        writes.
+        """
         client = self.context.client
         bound = volumes.bound_to(volume, claim)
         if bound is not volume:
@@ -150,7 +158,7 @@ class ClaimBindingController(Controller):
 
 
 def _bound_status(claim: Object, volume: Object) -> Object:
-    """The capacity is taken over once: from then on it belongs to the resizer."""
+    """Return a bound claim's status. The capacity is copied only once; then the resizer owns it."""
     status = claim.get("status") or {}
     taken: dict[str, Any] = {"accessModes": volume["spec"]["accessModes"], "phase": "Bound"}
     if status.get("phase") != "Bound":

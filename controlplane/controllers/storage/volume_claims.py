@@ -1,4 +1,4 @@
-"""What becomes of a PersistentVolumeClaim: a volume, one that has to be made, or waiting. Pure.
+"""Decides whether a PersistentVolumeClaim is bound, gets a volume provisioned, or waits. Pure.
 
 Source: kube-controller-manager's `syncClaim`; reasons and texts are upstream's.
 """
@@ -15,32 +15,34 @@ PENDING = "Pending"
 
 @dataclass(frozen=True, slots=True)
 class Bind:
-    """The claim and this volume belong together."""
+    """The decision to bind the claim to this volume."""
 
     volume: Object
 
 
 @dataclass(frozen=True, slots=True)
 class TakeDefaultClass:
-    """The claim names no class, and there is a default one by now."""
+    """The decision to give a claim without a StorageClass the default one, which now exists."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class Provision:
-    """The provisioner of the class has to create a volume."""
+    """The decision to have the class's provisioner create a volume for the claim."""
 
     provisioner: str
 
 
 @dataclass(frozen=True, slots=True)
 class Stay:
-    """No volume: the phase says whether yet, or any more, and the Event says why."""
+    """The decision to leave the claim without a volume, as Pending or Lost, and the Event saying
+    why.
+    """
 
     phase: str
     reason: str = ""
-    """Empty: there is nothing to say."""
+    """The Event's reason; empty if no Event is recorded."""
     message: str = ""
     warning: bool = False
 
@@ -54,9 +56,10 @@ def plan(
     classes: Mapping[str, Object],
     consumers: Sequence[str] = (),
 ) -> Plan:
-    """`candidates`: the volume that the claim names, those that name the claim, free ones.
+    """Decide what to do with a claim.
 
-    `consumers`: the names of the pods that use the claim and have no node yet.
+    `candidates` are the volume that the claim names, those that name the claim, and free ones.
+    `consumers` are the names of the unscheduled pods that use the claim.
     """
     candidates = list(candidates)
     name = claim["spec"].get("volumeName")
@@ -81,7 +84,7 @@ def plan(
 
 
 def _plan_bound(claim: Object, volume: Object | None) -> Plan:
-    """A claim that was bound once has this volume or none."""
+    """Plan for a claim that has been bound before, which keeps its volume or is Lost."""
     if not claim["spec"].get("volumeName"):
         text = "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!"
         return Stay(LOST, "ClaimLost", text, warning=True)
@@ -96,7 +99,7 @@ def _plan_bound(claim: Object, volume: Object | None) -> Plan:
 
 
 def _plan_named(claim: Object, volume: Object | None) -> Plan:
-    """The user wants this very volume."""
+    """Plan for a claim whose user has named a specific volume."""
     if volume is None:
         return Stay(PENDING)
     name = meta.name(volume)

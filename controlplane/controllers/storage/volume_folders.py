@@ -1,4 +1,6 @@
-"""The folders of Podling's own volumes; the one place of the control plane that touches them."""
+"""Creates and removes the directories of Podling's own volumes; no other control plane code
+does.
+"""
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
@@ -10,20 +12,24 @@ from podling.kube.objects.meta import Object
 
 
 class VolumeFolders:
-    """Makes and removes what `own_volumes` describes, below `root`."""
+    """Creates and removes the volume directories that `own_volumes` names, below `root`."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
         self._thread = ThreadPoolExecutor(1, "volume-folders")
 
     async def make(self, csi: Object) -> None:
-        """Make an empty one; what is in it stays. Raises OSError or ValueError."""
+        """Create a volume's directory, keeping any existing contents. Raises OSError or
+        ValueError.
+        """
         folder = self._root / own_volumes.folder(csi)
         folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         folder.chmod(0o777)  # whichever user the pod runs as
 
     async def remove(self, csi: Object) -> None:
-        """Remove it with all that is in it, however long that takes. Raises OSError, ValueError."""
+        """Remove a volume's directory and its contents, however long that takes. Raises OSError,
+        ValueError.
+        """
         folder = self._root / own_volumes.folder(csi)
         if folder.exists():
             loop = asyncio.get_running_loop()

@@ -1,8 +1,8 @@
-"""Makes and removes the volumes of Podling's own drivers.
+"""Provisions and deletes the volumes of Podling's own drivers.
 
-It does what the external provisioner of any CSI driver does, by the same annotations, so a second
-driver with a provisioner of its own can stand beside it. A volume goes in steps that survive a
-crash: the PersistentVolume is being deleted, its folder is removed, the finalizer is taken off.
+It works like the external provisioner of any CSI driver, using the same annotations, so another
+driver with its own provisioner can run beside it. Deletion takes steps that survive a crash: the
+PersistentVolume is marked for deletion, its directory is removed, and then its finalizer.
 """
 
 from typing import Final
@@ -18,7 +18,7 @@ from podling.kube.objects.meta import Object
 
 FINALIZER: Final = "external-provisioner.volume.kubernetes.io/finalizer"
 RETRY: Final = 30.0
-"""Seconds until another attempt at a folder that could not be made or removed."""
+"""Seconds before retrying a directory that could not be created or removed."""
 HOSTNAME: Final = "kubernetes.io/hostname"
 ACCESS_MODES: Final = {
     own_volumes.LOCAL: {"ReadWriteOnce", "ReadWriteOncePod"},
@@ -27,24 +27,26 @@ ACCESS_MODES: Final = {
 
 
 def refusal(claim: Object, storage_class: Object) -> str:
-    """Why there can be no volume for the claim; empty if there can."""
+    """Return the reason why no volume can be provisioned for the claim; empty if one can."""
     driver, spec = storage_class["provisioner"], claim["spec"]
     if spec.get("volumeMode") == "Block":
-        return f"{driver} makes file systems, no block devices"
+        return f"{driver} does not support block volumes"
     if spec.get("dataSource") or spec.get("dataSourceRef"):
-        return f"{driver} makes empty volumes, none from a data source"
+        return f"{driver} does not support data sources"
     if spec.get("selector") is not None:
         return "claim Selector is not supported"
     if storage_class.get("mountOptions"):
-        return f"{driver} knows no mount options"
+        return f"{driver} does not support mount options"
     modes = set(spec.get("accessModes") or ()) - ACCESS_MODES[driver]
     if modes:
-        return f"{driver} has no {', '.join(sorted(modes))}; {own_volumes.SHARED} has"
+        return f"{driver} does not support {', '.join(sorted(modes))}; {own_volumes.SHARED} does"
     return ""
 
 
 def new_volume(claim: Object, storage_class: Object, node: Object | None) -> Object:
-    """The PersistentVolume for a claim; `node`: where it lies, None if all nodes see it."""
+    """Return the PersistentVolume for a claim. `node` is its node, or None if all nodes can reach
+    it.
+    """
     name, driver = volume_name(claim), storage_class["provisioner"]
     policy = storage_class.get("reclaimPolicy") or "Delete"
     spec: Object = {
@@ -79,7 +81,9 @@ def volume_name(claim: Object) -> str:
 
 
 class VolumeProvisioner(Controller):
-    """Reconciles the keys of PersistentVolumeClaims."""
+    """Creates a directory and a PersistentVolume for each claim that waits for a built-in
+    driver.
+    """
 
     def __init__(self, context: ControllerContext, workers: int, folders: VolumeFolders) -> None:
         claims = kinds.PERSISTENT_VOLUME_CLAIM
@@ -118,7 +122,7 @@ class VolumeProvisioner(Controller):
         return await self._provision(claim, new_volume(claim, storage_class, node))
 
     def _node(self, selected: str | None) -> Object | None:
-        """The node that the scheduler chose, else any that takes pods."""
+        """Return the node that the scheduler selected, or else a random schedulable one."""
         if selected is not None:
             return self._nodes.get(selected)
         nodes = [one for one in self._nodes.objects() if not one["spec"].get("unschedulable")]
@@ -149,7 +153,7 @@ class VolumeProvisioner(Controller):
 
 
 class VolumeDeleter(Controller):
-    """Reconciles the keys of PersistentVolumes."""
+    """Deletes the released volumes of the built-in drivers, with their directories."""
 
     def __init__(self, context: ControllerContext, workers: int, folders: VolumeFolders) -> None:
         volume = kinds.PERSISTENT_VOLUME

@@ -1,4 +1,4 @@
-"""The phase of PersistentVolumes, and what follows when their claim is gone.
+"""Maintains the phase of PersistentVolumes, and reclaims them when their claim is gone.
 
     Available --claimed--> Bound --claim deleted--> Released --> Delete: its provisioner removes it
                                                              --> Retain: it stays as it is
@@ -19,7 +19,9 @@ from podling.kube.objects.meta import Object
 
 
 class VolumeReclaimController(Controller):
-    """Reconciles the keys of PersistentVolumes: their phase, and what follows their claim."""
+    """Sets the phase of each PersistentVolume, and applies its reclaim policy when its claim is
+    gone.
+    """
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.PERSISTENT_VOLUME, workers=workers)
@@ -55,7 +57,9 @@ class VolumeReclaimController(Controller):
         return DONE
 
     async def _claim(self, reference: Object) -> Object | None:
-        """The claim that the volume is bound to; the server is asked before it counts as gone."""
+        """Return the claim that a volume is bound to, or None once a live read confirms that it is
+        gone.
+        """
         claim = self._claims.get(volumes.claim_key(reference))
         if claim is None or meta.uid(claim) != reference["uid"]:
             with contextlib.suppress(NotFound):
@@ -79,7 +83,7 @@ class VolumeReclaimController(Controller):
             await self._fail(volume, "VolumeFailedDelete", text)
 
     def _report_mode(self, volume: Object, claim: Object) -> None:
-        """The claim will be bound when it is reconciled, if it can be."""
+        """Record an Event if the volume's `volumeMode` keeps it from being bound to its claim."""
         if volumes.same_mode(volume, claim):
             return
         text = (
@@ -89,7 +93,9 @@ class VolumeReclaimController(Controller):
         self.context.recorder.event(volume, WARNING, "VolumeMismatch", text)
 
     async def _unbind(self, volume: Object) -> None:
-        """The claim took another volume: this one is free, or still reserved by its user."""
+        """Free a volume whose claim took another one. If a user reserved it, it stays reserved by
+        name.
+        """
         annotations, spec = dict(meta.annotations(volume)), dict(volume["spec"])
         if annotations.pop(volumes.BOUND_BY_CONTROLLER, None):
             del spec["claimRef"]
@@ -112,5 +118,5 @@ class VolumeReclaimController(Controller):
 
 
 def _has_provisioner(volume: Object) -> bool:
-    """Whether it is deleted externally: by its provisioner, or the operator of its driver."""
+    """Whether an external provisioner or CSI driver is responsible for deleting the volume."""
     return volumes.PROVISIONED_BY in meta.annotations(volume) or "csi" in volume["spec"]

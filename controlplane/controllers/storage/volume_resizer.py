@@ -1,6 +1,6 @@
-"""Volumes of Podling's own drivers grow when their claim asks for more.
+"""Expands the volumes of Podling's own drivers when their claim asks for more.
 
-They are folders: what there is to do is to say so, in the volume and then in the claim's status.
+They are plain directories, so this only updates the volume's capacity and then the claim's status.
 """
 
 from podling.controlplane.controllers.context import ControllerContext
@@ -13,7 +13,7 @@ from podling.kube.objects.meta import Object
 
 
 class VolumeResizer(Controller):
-    """Reconciles the keys of PersistentVolumeClaims."""
+    """Expands the volume of each PersistentVolumeClaim that requests more than its capacity."""
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         claims = kinds.PERSISTENT_VOLUME_CLAIM

@@ -1,6 +1,6 @@
-"""Kubernetes' own CEL functions, each file a library of theirs.
+"""Kubernetes' own CEL functions, with one file for each of upstream's libraries.
 
-A file says what its functions take and return, and computes with ordinary Python values; how those
-travel through the CEL library is the business of `cel.library`. What goes wrong is a ValueError,
-with upstream's text.
+Each file declares its functions' signatures and implements them on ordinary Python values;
+`cel.library` converts those values for the CEL library. Functions fail with a ValueError that has
+upstream's text.
 """

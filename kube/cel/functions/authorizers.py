@@ -1,6 +1,7 @@
-"""Who may do what: `authorizer.group('apps').resource('deployments').check('create').allowed()`.
+"""The CEL authorizer library, which checks permissions from within an expression.
 
-An expression builds an AccessCheck; the caller provides the function that decides.
+For example: `authorizer.group('apps').resource('deployments').check('create').allowed()`. The
+expression builds an AccessCheck, and the caller provides the function that decides it.
 """
 
 from collections.abc import Callable, Mapping
@@ -13,7 +14,7 @@ from podling.kube.objects.names import dns_label_errors, dns_subdomain_errors
 
 @dataclass(frozen=True, slots=True)
 class AccessCheck:
-    """The attributes to authorise. Without `path` it is a resource."""
+    """The attributes of a request to authorize. It is a resource request unless `path` is set."""
 
     verb: str = ""
     path: str = ""
@@ -25,7 +26,7 @@ class AccessCheck:
     field_selector: str = ""
     label_selector: str = ""
     service_account: str = ""
-    """`namespace/name`, where the question is not about the user who sent the request."""
+    """The `namespace/name` of the service account to check instead of the requesting user."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +57,7 @@ _A, _P, _G, _R, _D = (type_.name for type_ in TYPES)
 
 
 def with_verb(check: Mapping[str, Any], verb: str) -> AccessCheck:
-    """The finished question, from what `check` was called on."""
+    """Return the complete AccessCheck: the value that `check` was called on, plus the verb."""
     return replace(_load_check(check), verb=verb)
 
 

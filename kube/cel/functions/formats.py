@@ -1,4 +1,4 @@
-"""Named formats of texts: `format.dns1123Label().validate(self.name)` has a value if wrong."""
+"""The CEL format library: `format.dns1123Label().validate(self.name)` has a value if invalid."""
 
 import re
 from collections.abc import Callable
@@ -18,7 +18,7 @@ _BASE64 = re.compile(
 
 
 def _prefix(check: Errors) -> Errors:
-    """For the beginning of a generated name, which may end in a dash."""
+    """Return a variant of `check` for a `generateName` prefix, which may end in a dash."""
     return lambda text: check(text[:-2] + "a" if len(text) > 1 and text.endswith("-") else text)
 
 

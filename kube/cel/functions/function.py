@@ -1,6 +1,6 @@
-"""How a function is declared, and how a value that only Kubernetes knows is carried.
+"""Declarations of CEL functions and of the opaque types that only Kubernetes has.
 
-Types are written as CEL writes them: `string`, `list<int>`, `optional_type<string>`.
+Types are written in CEL syntax: `string`, `list<int>`, `optional_type<string>`.
 """
 
 from collections.abc import Callable, Iterable
@@ -10,25 +10,27 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class OpaqueType:
-    """A type whose values expressions can hand on and compare, but not look into."""
+    """A CEL type whose values expressions can pass around and compare, but not look into."""
 
     name: str
     dump: Callable[[Any], Any]
-    """A value as text or as something else that CEL can compare: equal values, equal texts."""
+    """Converts a value to a string or other CEL-comparable form; equal values give equal
+    results.
+    """
     load: Callable[[Any], Any]
 
 
 @dataclass(frozen=True, slots=True)
 class Function:
-    """One overload."""
+    """One overload of a CEL function."""
 
     name: str
     parameters: tuple[str, ...]
     result: str
     implementation: Callable[..., Any] | None
-    """None for a function that each evaluation brings along."""
+    """None if the implementation is supplied separately for each evaluation."""
     member: bool = False
-    """Whether it is called on its first parameter: `ip('::1').family()`."""
+    """Whether the function is called as a method of its first parameter: `ip('::1').family()`."""
 
 
 def method(

@@ -1,4 +1,4 @@
-"""What Kubernetes adds to CEL's lists: `self.ports.map(p, p.number).isSorted()`."""
+"""Kubernetes' CEL list library: `self.ports.map(p, p.number).isSorted()`."""
 
 from collections.abc import Callable
 from itertools import pairwise
@@ -16,7 +16,7 @@ def _is_sorted(items: list[Any]) -> bool:
 
 
 def _sum(items: list[Any]) -> Any:
-    """Nothing adds up to 0, whatever its type would be."""
+    """Return the sum of the items. An empty list sums to the integer 0, whatever its item type."""
     total = sum(items[1:], start=items[0]) if items else 0
     if isinstance(total, int) and abs(total) > _INT64_MAX:
         raise ValueError("integer overflow")
@@ -33,7 +33,7 @@ def _best(name: str, choose: Callable[[list[Any]], Any]) -> Callable[[list[Any]]
 
 
 def _equal(one: Any, other: Any) -> bool:
-    """Python takes True for 1, CEL does not."""
+    """Compare two values as CEL does: unlike in Python, True does not equal 1."""
     return isinstance(one, bool) == isinstance(other, bool) and bool(one == other)
 
 

@@ -1,4 +1,4 @@
-"""IP addresses and networks: `cidr('10.0.0.0/8').containsIP('10.1.2.3')`."""
+"""The CEL IP and CIDR libraries: `cidr('10.0.0.0/8').containsIP('10.1.2.3')`."""
 
 import re
 from collections.abc import Callable
@@ -21,7 +21,7 @@ _BROADCAST = IPv4Address("255.255.255.255")
 
 
 def parse_address(text: str) -> Address:
-    """Raises ValueError, also for zones and for IPv4 addresses in IPv6 clothes."""
+    """Parse an IP address. Raises ValueError, also for zones and IPv4-mapped IPv6 addresses."""
     if "%" in text:
         raise ValueError(f'IP address "{text}" with zone value is not allowed')
     try:
@@ -37,7 +37,7 @@ def parse_address(text: str) -> Address:
 
 
 def parse_network(text: str) -> Interface:
-    """An address with its prefix length; bits beyond the prefix are kept. Raises ValueError."""
+    """Parse an address with a prefix length, keeping the host bits. Raises ValueError."""
     address, slash, length = text.partition("/")
     prefix = "network address parse error during conversion from string"
     if not slash or _PREFIX_LENGTH.fullmatch(length) is None:

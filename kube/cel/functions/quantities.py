@@ -1,4 +1,4 @@
-"""Resource quantities: `quantity('1.5Gi').isGreaterThan(quantity('1G'))`."""
+"""The CEL quantity library: `quantity('1.5Gi').isGreaterThan(quantity('1G'))`."""
 
 import re
 

@@ -1,6 +1,6 @@
-"""Parts of a text that match: `'abc 123'.find('[0-9]+')`.
+"""Kubernetes' CEL regex library: `'abc 123'.find('[0-9]+')`.
 
-Patterns come from users who write rules, so they run on RE2, whose time grows with the text alone.
+Patterns come from users who write rules, so they run on RE2, which takes time linear in the input.
 """
 
 from collections.abc import Callable, Iterator
@@ -8,14 +8,16 @@ from collections.abc import Callable, Iterator
 from podling.kube.cel.functions.function import Function, method
 
 ReplaceAll = Callable[[str, str, str], str]
-"""(text, pattern, replacement): RE2's, where `\\0` in the replacement is the match."""
+"""RE2's replace-all, called with (text, pattern, replacement). `\\0` stands for the match."""
 
 _MARKS = range(0xE000, 0xF8FF)  # characters that Unicode leaves to private use
 
 
 def functions(replace_all: ReplaceAll) -> tuple[Function, ...]:
     def matches(text: str, pattern: str) -> Iterator[str]:
-        """Each match is put between marks, and what is between marks is read back."""
+        """Yield the matches, by wrapping each in marker characters and reading back what they
+        enclose.
+        """
         opening, closing = _unused_marks(text)
         marked = replace_all(text, pattern, f"{opening}\\0{closing}")
         for part in marked.split(opening)[1:]:
@@ -40,4 +42,4 @@ def _unused_marks(text: str) -> tuple[str, str]:
     try:
         return next(unused), next(unused)
     except StopIteration:
-        raise ValueError("the text uses every private character there is") from None
+        raise ValueError("the string contains every private-use character") from None

@@ -1,4 +1,4 @@
-"""Semantic versions (semver.org): `semver('1.2.3').isLessThan(semver('v1.10', true))`."""
+"""The CEL semver library (semver.org): `semver('1.2.3').isLessThan(semver('v1.10', true))`."""
 
 import re
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ _VERSION = re.compile(
 @total_ordering
 @dataclass(frozen=True, slots=True)
 class Version:
-    """Without its build metadata, which neither compares nor can be read."""
+    """A semantic version without its build metadata, which is neither compared nor readable."""
 
     major: int
     minor: int
@@ -29,7 +29,9 @@ class Version:
         return self._order() < other._order()
 
     def _order(self) -> tuple[int, int, int, bool, list[tuple[bool, int, str]]]:
-        """A prerelease comes before its release; numbers before words, fewer parts before more."""
+        """Return the sort key: prerelease before release, numbers before words, fewer parts
+        first.
+        """
         parts = self.prerelease.split(".") if self.prerelease else []
         ranked = [(False, int(p), "") if p.isdigit() else (True, 0, p) for p in parts]
         return self.major, self.minor, self.patch, not parts, ranked
@@ -40,7 +42,10 @@ class Version:
 
 
 def parse(text: str, normalize: bool = False) -> Version:
-    """`normalize` also takes `v1.2`: a prefix, missing parts, leading zeros. Raises ValueError."""
+    """Parse a semantic version, or raise ValueError.
+
+    With `normalize`, a `v` prefix, missing parts and leading zeros are accepted, as in `v1.2`.
+    """
     match = _VERSION.fullmatch(_normalized(text) if normalize else text)
     if match is None:
         raise ValueError(f"invalid semantic version {text!r}")

@@ -1,6 +1,6 @@
-"""What the CEL library lacks, or does otherwise than upstream's.
+"""Replacements for functions that the CEL library lacks or implements differently from cel-go.
 
-Expressions never name these functions. Macros make calls of the first ones; the others run in place
+Expressions never name these functions. Some are called by macro expansions; the others run in place
 of single overloads.
 """
 
@@ -19,7 +19,7 @@ RENAMED: Final[Mapping[str, str]] = {
     "duration_to_milliseconds": _MILLISECONDS,
     "sum_list<duration>": _SUM,
 }
-"""Overloads, and what runs in their place."""
+"""Maps the ID of a library overload to the function that runs instead."""
 
 
 def _with_entry(entries: dict[Any, Any], key: Any, value: Any) -> dict[Any, Any]:
@@ -27,12 +27,12 @@ def _with_entry(entries: dict[Any, Any], key: Any, value: Any) -> dict[Any, Any]
 
 
 def _milliseconds(duration: timedelta) -> int:
-    """Of all of it, not of its last second."""
+    """Return the whole duration in milliseconds, not just the part below one second."""
     return duration // timedelta(milliseconds=1)
 
 
 def _sum(durations: list[timedelta]) -> timedelta:
-    """Of none as well, where nothing else shows that they would be durations."""
+    """Sum durations. An empty list gives a zero duration, a type that its items cannot reveal."""
     return sum(durations, start=timedelta())
 
 

@@ -1,7 +1,7 @@
-"""Lists of type set and map, whose order means nothing.
+"""CEL operators for lists of type set and map, whose order has no meaning.
 
-Expressions never name these functions: `==`, `!=` and `+` become them where a schema says that a
-list is one. `keys` are the map keys of its items, none for a set.
+Expressions never name these functions: `==`, `!=` and `+` are rewritten to them where the schema
+declares such a list. `keys` are the list's map keys, and are empty for a set.
 """
 
 from typing import Any, Final
@@ -22,7 +22,9 @@ def _equal(one: Any, other: Any, keys: str) -> bool:
 
 
 def _merge(one: list[Any], other: list[Any], keys: str) -> list[Any]:
-    """Items keep their places; those of `other` replace what has the same keys, or follow."""
+    """Merge two lists: an item of `other` replaces the one with the same key in place, or is
+    appended.
+    """
     return list((_by_key(one, keys) | _by_key(other, keys)).values())
 
 

@@ -1,6 +1,7 @@
-"""URLs: `url('https://example.com:80/a?b=c').getPort()`.
+"""The CEL URL library: `url('https://example.com:80/a?b=c').getPort()`.
 
-Absolute ones only: with a scheme, or a path from the root. What is one, Go decides (`net/url`).
+Only absolute URLs are accepted: those with a scheme, or an absolute path. The parsing rules are
+those of Go's `net/url`.
 """
 
 import re
@@ -22,14 +23,14 @@ class Url:
     text: str
     scheme: str
     host: str
-    """With its port."""
+    """The host, including the port if there is one."""
     path: str
-    """As it was written."""
+    """The path exactly as written, not decoded."""
     query: str
 
 
 def parse(text: str) -> Url:
-    """Raises ValueError."""
+    """Parse an absolute URL. Raises ValueError."""
     try:
         return _parse(text)
     except ValueError as error:
@@ -39,7 +40,7 @@ def parse(text: str) -> Url:
 
 
 def errors(text: str) -> list[str]:
-    """What is wrong with a text as an absolute URL."""
+    """Return the reasons why a string is not an absolute URL; empty if it is one."""
     try:
         _parse(text)
     except ValueError as error:
@@ -104,7 +105,7 @@ def _escaped_path(url: Url) -> str:
 
 
 def _query(url: Url) -> dict[str, list[str]]:
-    """Pairs that Go cannot read are left out, as it does."""
+    """Return the query parameters. Malformed pairs are skipped, as in Go."""
     found: dict[str, list[str]] = {}
     for pair in url.query.split("&"):
         if pair and ";" not in pair and not _BAD_ESCAPE.search(pair):

@@ -393,5 +393,5 @@ async def test_servers_that_have_never_answered_are_told_of_once_and_quietly(
         for _ in range(3):
             with pytest.raises(TransportError):
                 await transport.request(GET, timeout=15)
-    told = [each for each in caplog.records if "leaving API server" in each.getMessage()]
+    told = [each for each in caplog.records if "failing over from API server" in each.getMessage()]
     assert [each.levelname for each in told] == ["INFO", "INFO"]

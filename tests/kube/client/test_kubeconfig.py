@@ -143,7 +143,7 @@ def test_a_program_hands_out_credentials() -> None:
     ("user", "words"),
     [
         (plugin("", command="no-such-program", installHint="Get it there."), "Get it there"),
-        (plugin("echo 'sign in first' >&2; exit 3"), "sh ended with 3: sign in first"),
+        (plugin("echo 'sign in first' >&2; exit 3"), "sh exited with code 3: sign in first"),
         (plugin("echo hello"), "no ExecCredential"),
         (plugin("echo '{\"status\": {}}'"), "neither a token nor a certificate"),
     ],

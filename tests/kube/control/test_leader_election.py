@@ -303,7 +303,7 @@ async def test_work_that_fails_gives_leadership_up(
 
 @pytest.mark.parametrize("times", [(3, 2, 2), (2, 2, 1), (3, 2, 0)])
 def test_times_in_the_wrong_order_are_refused(times: tuple[float, float, float]) -> None:
-    with pytest.raises(ValueError, match="times must rise"):
+    with pytest.raises(ValueError, match="times must increase"):
         LeaderElectionConfig("x", "ns", "a", *times)
 
 
