@@ -36,9 +36,9 @@ if TYPE_CHECKING:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
-        "podling(fresh=False, replicas=1, nodes=1, hollow_nodes=0, controllers='*'): "
-        "the cluster for this test; fresh=True makes one for this test alone, "
-        "by default of three replicas and three nodes",
+        "podling(fresh=False, replicas=1, nodes=1, **settings): choose the cluster for this test; "
+        "settings are the fields of ClusterSpec, such as hollow_nodes or controllers; fresh=True "
+        "starts a cluster for this test alone, by default with three replicas and three nodes",
     )
 
 

@@ -5,25 +5,23 @@ from pathlib import Path
 from typing import Any
 
 import click
-from click.core import ParameterSource
 
 from podling.admin.machines.administration import Administration
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.authentication_options import read_user_options, user_options
 from podling.cli.lazy_group import load_command
-from podling.cli.options import directory, registries
-from podling.cluster import cluster_file, membership, roster
-from podling.cluster.cluster_file import HOLLOW_NODES_MAX, Cluster
+from podling.cli.options import directory
+from podling.cli.sections import SectionedCommand, SectionOption
+from podling.cli.setting_options import given_settings, setting_options, use_config_file
+from podling.cluster import cluster_file, reconfiguration, roster, settings
+from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
-from podling.cluster.layout import ETCD_FILES, Layout
-from podling.cluster.timings import PROFILES
+from podling.cluster.layout import Layout
+from podling.cluster.setting_rows import Section
 from podling.launcher import outdated
 from podling.launcher.local_cluster import LocalCluster
 
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
-ON_A_MACHINE = {"replicas": 1, "nodes": 1, "timings": "machines"}
-"""The defaults with --advertise."""
 UNENCRYPTED = (
     "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
     "advertise the address of a VPN, or make the cluster with --network loopback"
@@ -38,103 +36,64 @@ def local_cluster(layout: Layout) -> LocalCluster:
     return LocalCluster(layout, ids.system_rng(), say)
 
 
-@click.command()
+@click.command(cls=SectionedCommand, sections=[section.value for section in Section])
+@setting_options(*settings.ALL, for_up=True)
+@click.option(
+    "--config",
+    cls=SectionOption,
+    section=Section.COMMON.value,
+    type=FILE,
+    is_eager=True,
+    expose_value=False,
+    callback=use_config_file,
+    help="YAML file of settings. Its keys are the names of the flags, such as `max-pods: 50`; "
+    "flags on the command line take precedence.",
+)
+@click.option(
+    "--timeout",
+    cls=SectionOption,
+    section=Section.COMMON.value,
+    default=120.0,
+    show_default=True,
+    metavar="SECONDS",
+    help="Seconds to wait for the cluster to become Ready.",
+)
+@click.option(
+    "--restore",
+    cls=SectionOption,
+    section=Section.RESTORE.value,
+    type=FILE,
+    help="Create the cluster from a file that `podling backup` wrote.",
+)
+@click.option(
+    "--new-keys",
+    cls=SectionOption,
+    section=Section.RESTORE.value,
+    is_flag=True,
+    help="With --restore, generate new keys, which invalidates all earlier credentials.",
+)
 @directory
-@click.option("--replicas", default=3, show_default=True, type=click.IntRange(1, 9))
-@click.option("--nodes", default=3, show_default=True, type=click.IntRange(0, 64))
-@click.option(
-    "--max-nodes",
-    default=0,
-    type=click.IntRange(0, 64),
-    help="Start more nodes, up to so many, while pods fit nowhere.",
-)
-@click.option(
-    "--max-pods",
-    default=110,
-    show_default=True,
-    type=click.IntRange(1, 1000),
-    help="Pods of each node. Above 253 there are addresses for 32 nodes, above 509 for 16.",
-)
-@click.option(
-    "--hollow-nodes",
-    type=click.IntRange(0, HOLLOW_NODES_MAX),
-    help="Simulated nodes beside the real ones: their pods become Ready, but nothing runs.",
-)
-@click.option(
-    "--scheduler-config",
-    type=click.Path(dir_okay=False),
-    help="A KubeSchedulerConfiguration. The cluster keeps it; a new one restarts the replicas.",
-)
-@click.option(
-    "--controllers",
-    metavar="LIST",
-    help="Which controllers run, such as '*,-deployment'; '' for none. The cluster keeps the list.",
-)
-@user_options
-@click.option(
-    "--timings",
-    default="local",
-    show_default=True,
-    type=click.Choice(sorted(PROFILES)),
-    help="Time constants: fast ones for one machine, for several, or those of upstream Kubernetes.",
-)
-@click.option(
-    "--advertise",
-    default="",
-    metavar="ADDRESS",
-    help="Begin a cluster that other machines join, with one replica and one node here.",
-)
-@click.option("--name", default="", help="Of this machine, with --advertise; else its hostname.")
-@click.option(
-    "--shared-volumes",
-    type=click.Path(exists=True, file_okay=False, resolve_path=True),
-    help="A folder that every machine mounts, for the StorageClass podling-shared.",
-)
-@registries
-@click.option("--restore", type=FILE, help="Begin with the content of a `podling backup`.")
-@click.option(
-    "--new-keys", is_flag=True, help="With --restore: invalidate all earlier credentials."
-)
-@click.option("--etcd-servers", default="", help="URLs of an etcd to keep the objects in.")
-@click.option("--etcd-cafile", type=FILE, help="The authority of that etcd.")
-@click.option("--etcd-certfile", type=FILE, help="A client certificate for that etcd.")
-@click.option("--etcd-keyfile", type=FILE, help="Its key.")
-@click.option(
-    "--network",
-    default="auto",
-    metavar="auto|loopback|CIDR",
-    help="A private /16 gives pods network namespaces, as root; auto takes one where that works.",
-)
-@click.option(
-    "--load-balancer-pool",
-    default="",
-    metavar="CIDR",
-    help="Free addresses of the machine's network, for Services of type LoadBalancer.",
-)
-@click.option(
-    "--timeout", default=120.0, show_default=True, help="Seconds for all of it, until all is Ready."
-)
 @click.pass_context
 def up(
     context: click.Context, /, timeout: float, restore: Path | None, new_keys: bool, **options: Any
 ) -> None:
-    """Make a cluster, or start what is missing of one; return when all is Ready.
+    """Create or start a cluster, and wait until it is Ready.
 
-    If an earlier version of Podling is running, it is restarted with the installed one.
-    --replicas, --nodes and --timings are for a new cluster; one that is there keeps its own.
-    It also keeps the users of --token-auth-file and --oidc-*; other ones restart its replicas.
+    On an existing cluster, this starts the processes that are not running, and restarts those that
+    run an earlier version of Podling. The cluster remembers its settings. Those whose help says
+    what a change restarts can be changed later; all others are fixed when it is created.
     """
     layout: Layout = context.obj
-    given = {name: value for name, value in options.items() if _is_given(context, name)}
-    given = read_user_options(given)
-    spec = ClusterSpec(**(ON_A_MACHINE | given if options["advertise"] else given))
+    given = given_settings(context, options)
+    defaults = settings.DEFAULTS_WITH_ADVERTISE if options["advertise"] else {}
+    spec = ClusterSpec(**defaults | given)
     if restore is not None:
         command = load_command("podling.cli.backup:restore")
         context.invoke(command, path=restore, spec=spec, given=set(given), new_keys=new_keys)
     elif new_keys:
         raise click.UsageError("--new-keys needs --restore FILE")
     if layout.cluster_file.exists():
-        _prepare_existing(context, layout)
+        _prepare_existing(context, layout, given)
     cluster = local_cluster(layout).up(spec, timeout)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
@@ -144,11 +103,12 @@ def up(
             say(UNENCRYPTED)
 
 
-def _prepare_existing(context: click.Context, layout: Layout) -> None:
+def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, Any]) -> None:
     """Warn before anything can fail, and upgrade a machine that runs an earlier version."""
     layout.check_owner()
     cluster = cluster_file.load(layout.cluster_file)
-    _warn_ignored(context, cluster)
+    for warning in reconfiguration.ignored(layout, cluster, given):
+        say(warning)
     old = outdated.find(layout, cluster)
     if old.newer:
         say(f"warning: the cluster runs Podling {old.newer}, which is later than this command")
@@ -166,39 +126,6 @@ def announce(layout: Layout, cluster: Cluster) -> None:
     # That variable is a list, and cannot hold a path with a colon.
     click.echo(f"  kubectl --kubeconfig={path}" if ":" in path else f"  export KUBECONFIG={path}")
     click.echo("  podling kubectl get nodes")
-
-
-def _is_given(context: click.Context, option: str) -> bool:
-    return context.get_parameter_source(option) == ParameterSource.COMMANDLINE
-
-
-def _warn_ignored(context: click.Context, cluster: Cluster) -> None:
-    """Say which options have no effect on a cluster that has its shape already."""
-    has = {
-        "replicas": len(cluster.replicas),
-        "nodes": len(cluster.nodes),
-        "max_nodes": cluster.max_nodes,
-        "max_pods": cluster.max_pods,
-        "timings": cluster.timings,
-        "network": cluster.network if cluster.has_private_network else "loopback",
-        "load_balancer_pool": cluster.load_balancer_pool or "none",
-        "advertise": cluster.machine.address if cluster.machine else "none",
-        "name": cluster.machine.name if cluster.machine else "none",
-        "shared_volumes": cluster.shared_volumes or "none",
-        "etcd_servers": cluster.etcd_servers or "none",
-    }
-    for name, value in has.items():
-        if _is_given(context, name) and context.params[name] not in (value, "auto"):
-            click.echo(
-                f"--{name.replace('_', '-')} is for a new cluster; this one keeps its own: {value}",
-                err=True,
-            )
-            if name == "advertise" and cluster.machine is not None:
-                say(membership.how_to_move(cluster.machine))
-    for name, file in zip(("cafile", "certfile", "keyfile"), ETCD_FILES, strict=True):
-        given, kept = context.params[f"etcd_{name}"], context.obj.pki / file
-        if given and not (kept.exists() and kept.read_bytes() == given.read_bytes()):
-            say(f"--etcd-{name} is for a new cluster; this one reads {kept} when it starts")
 
 
 @click.command()

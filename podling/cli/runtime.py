@@ -6,7 +6,8 @@ from pathlib import Path
 
 import click
 
-from podling.cli.options import directory, registries
+from podling.cli.options import directory
+from podling.cli.setting_options import setting_options
 from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.shim import read_only_python
@@ -38,7 +39,7 @@ def pod_cidr(text: str) -> IPv4Network:
     help="Pod addresses, until a kubelet names others. Outside 127.0.0.0/8, pods get network "
     "namespaces; that needs root and takes the whole /16 around the range.",
 )
-@registries
+@setting_options("registry_mirror", "insecure_registry")
 @click.option(
     "--nri-socket",
     type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),

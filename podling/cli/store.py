@@ -16,6 +16,7 @@ from click.core import ParameterSource
 
 from podling import __version__
 from podling.cli.lazy_group import LazyGroup
+from podling.cli.sections import OTHER, SectionedCommand, SectionOption
 from podling.cluster.errors import LauncherError
 from podling.controlplane.store.version import VERSION
 from podling.programs.standalone.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
@@ -32,12 +33,11 @@ COMMANDS = {
 }
 
 
-class FlagOption(click.Option):
-    """An option that knows under which title of the help it stands."""
+class FlagOption(SectionOption):
+    """A flag of etcd, which may have former names and an environment variable."""
 
-    def __init__(self, *names: str, section: str, **rest: Any) -> None:
+    def __init__(self, *names: str, **rest: Any) -> None:
         super().__init__(names, **rest)
-        self.section = section
 
     def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
         """Without former names."""
@@ -54,20 +54,8 @@ class FlagOption(click.Option):
         return None if ctx.params.get(CONFIG_FILE) else super().resolve_envvar_value(ctx)
 
 
-class StoreGroup(LazyGroup):
-    """The flags of a member, by section; and commands."""
-
-    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        sections: dict[str, list[tuple[str, str]]] = {}
-        for parameter in self.get_params(ctx):
-            record = parameter.get_help_record(ctx)
-            if record is not None:
-                section = getattr(parameter, "section", "Other")
-                sections.setdefault(section, []).append(record)
-        for section, records in sections.items():
-            with formatter.section(section):
-                formatter.write_dl(records)
-        self.format_commands(ctx, formatter)
+class StoreGroup(SectionedCommand, LazyGroup):
+    """Runs a store member when it is called without a subcommand."""
 
 
 def _options() -> Iterator[FlagOption]:
@@ -84,7 +72,7 @@ def _options() -> Iterator[FlagOption]:
     )
     yield FlagOption(
         "--version",
-        section="Other",
+        section=OTHER,
         help="Tell which release of etcd this is like, and exit.",
         is_flag=True,
         expose_value=False,

@@ -16,10 +16,9 @@ import yaml
 
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
+from podling.cluster.settings import HOLLOW_NODES_MAX, STORED, Settings
 from podling.cluster.timings import PROFILES
-from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
-from podling.controlplane.controllers import selection
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
 from podling.node.images.registry_settings import RegistrySettings
@@ -33,7 +32,6 @@ STORE_SUFFIX = "-store"
 HOLLOW_NODES = "hollow-nodes"
 """The process of all hollow nodes, and its identity."""
 HOLLOW_LABEL = "podling.io/hollow"
-HOLLOW_NODES_MAX = 20_000
 AGENT = "machine"
 """The agent of a machine in a cluster that has several, and its identity."""
 NETWORK_PREFIX_MAX = 24
@@ -101,7 +99,7 @@ class MachineEntry:
 
 
 @dataclass(frozen=True, slots=True)
-class Cluster:
+class Cluster(Settings):
     """The content of `cluster.yaml`."""
 
     version: int
@@ -117,30 +115,8 @@ class Cluster:
     """A profile of `podling.cluster.timings`, such as `local`."""
     replicas: tuple[ReplicaEntry, ...]
     nodes: tuple[NodeEntry, ...]
-    max_nodes: int = 0
-    """Nodes that the autoscaler may have, those of the beginning included; 0: none are added."""
-    max_pods: int = 110
-    """Of each node."""
-    hollow_nodes: int = 0
-    """Simulated nodes, all in one process."""
-    scheduler_config: str = ""
-    """The text of a KubeSchedulerConfiguration; empty: the default profile."""
-    controllers: str = selection.ALL
-    """Which of them run, as kube-controller-manager's `--controllers` says it."""
-    static_tokens: str = ""
-    """The text of a token file, with hashes for tokens: every machine that joins reads it."""
-    oidc: OidcConfig = NO_OIDC
     machine: MachineEntry | None = None
     """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
-    shared_volumes: str = ""
-    """A folder that all machines mount, for the shared StorageClass."""
-    etcd_servers: str = ""
-    """URLs, with commas between them, of an etcd that takes the place of the replicas' stores."""
-    load_balancer_pool: str = ""
-    """Addresses of the machines' network for Services of type LoadBalancer."""
-    registry_mirror: str = ""
-    insecure_registry: str = ""
-    """Both as `RegistrySettings.parse` takes them."""
     established: bool = False
     """Whether all was Ready once. From then on each replica has a log, and an empty data directory
     is a loss, which must not take part under the old name."""
@@ -233,10 +209,7 @@ Part = TypeVar("Part", bound="DataclassInstance")
 _PARSERS: dict[str, Callable[[str], object]] = {
     **dict.fromkeys(("address", "api_address", "dns_address"), ipaddress.ip_address),
     "network": ipaddress.ip_network,
-    "controllers": selection.enabled,
-    "registry_mirror": lambda text: RegistrySettings.parse(text, ""),
-    "insecure_registry": lambda text: RegistrySettings.parse("", text),
-    "static_tokens": token_file.parse,
+    **{row.name: row.check for row in STORED if row.check},
 }
 """What raises ValueError for a wrong value of each key."""
 
@@ -356,4 +329,6 @@ def save(cluster: Cluster, path: Path) -> None:
         "replicas": [dataclasses.asdict(entry) for entry in cluster.replicas],
         "nodes": [dataclasses.asdict(entry) for entry in cluster.nodes],
     }
+    for row in STORED:  # Inherited fields come first, but the version and addresses should.
+        content[row.name] = content.pop(row.name)
     write_private(path, yaml.safe_dump(content, sort_keys=False), durable=True)

@@ -15,10 +15,11 @@ from pathlib import Path
 from podling.cluster import recent_networks
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.settings import AUTO_NETWORK
 from podling.node.network import preflight, shared_router
 from podling.node.network.router import Router
 
-AUTO, LOOPBACK = "auto", "loopback"
+AUTO, LOOPBACK = AUTO_NETWORK, "loopback"
 PRIVATE = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")))
 POOL_PREFIX_MIN = 20
 

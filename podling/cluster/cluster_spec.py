@@ -4,67 +4,54 @@ import contextlib
 import random
 import socket
 import ssl
-from dataclasses import dataclass, replace
+from dataclasses import make_dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from podling.aiokit import ids
-from podling.cluster import addresses, cluster_file, etcd_urls, membership, roster
+from podling.cluster import addresses, cluster_file, etcd_urls, membership, roster, settings
 from podling.cluster.cluster_file import Cluster
-from podling.cluster.cluster_network import AUTO, ClusterNetwork, check_pool
+from podling.cluster.cluster_network import ClusterNetwork, check_pool
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import ETCD_FILES, Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.roster import Machine, Roster
-from podling.controlplane.apiserver.authentication import token_file
-from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
-from podling.controlplane.controllers import selection
+from podling.compat import old_names
 from podling.kube.objects import own_volumes
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterSpec:
-    """How a cluster is made where there is none yet."""
+def _fields() -> list[tuple[str, Any, Any]]:
+    rows = {name: settings.ALL[name] for name in (*old_names.SPEC_ARGUMENTS, *settings.ALL)}
+    return [(name, Any, None if row.restarts else row.default) for name, row in rows.items()]
 
-    replicas: int = 3
-    nodes: int = 3
-    timings: str = "local"
-    max_nodes: int = 0
-    max_pods: int = 110
-    network: str = AUTO
-    """See `ClusterNetwork.choose`."""
-    load_balancer_pool: str = ""
-    hollow_nodes: int | None = None
-    """Also changes a cluster that exists; None: as many as it has."""
-    scheduler_config: Path | str | None = None
-    """The path of a KubeSchedulerConfiguration; also changes a cluster that exists."""
-    controllers: str | None = None
-    """Such as `*,-deployment`; empty: none run. Also changes a cluster that exists."""
-    static_tokens: str | None = None
-    """The text of a token file; empty: none. Also changes a cluster that exists."""
-    oidc: OidcConfig | None = None
-    """Where users sign in; also changes a cluster that exists."""
-    advertise: str = ""
-    """The address at which other machines reach this one; empty: none can join."""
-    name: str = ""
-    """Of this machine; empty: its hostname."""
-    shared_volumes: str = ""
-    etcd_servers: str = ""
-    etcd_cafile: Path | None = None
-    etcd_certfile: Path | None = None
-    etcd_keyfile: Path | None = None
-    registry_mirror: str | None = None
-    insecure_registry: str | None = None
-    """Both as `RegistrySettings.parse` takes them; they also change a cluster that exists."""
 
-    def __post_init__(self) -> None:
+def _check(spec: Any) -> None:
+    for name, row in settings.ALL.items():
         try:
-            selection.enabled(self.controllers or "")
+            if row.check and (value := getattr(spec, name)) is not None:
+                row.check(value)
         except ValueError as error:
-            raise LauncherError(f"--controllers: {error}") from None
-        try:
-            token_file.parse(self.static_tokens or "")
-        except ValueError as error:
-            raise LauncherError(f"static_tokens: {error}") from None
+            label = name if row.read else f"--{row.flags[0].key}"
+            raise LauncherError(f"{label}: {error}") from None
+
+
+_Fields: Any = make_dataclass(
+    "_Fields", _fields(), namespace={"__post_init__": _check}, frozen=True
+)
+
+
+class ClusterSpec(_Fields):  # type: ignore[misc]
+    """The requested settings of a cluster, with one field for each row in `settings`.
+
+    Settings that can change an existing cluster default to None, which keeps the current value.
+    The others apply only when the cluster is created. A wrong value raises LauncherError.
+    """
+
+
+def etcd_files(layout: Layout) -> dict[str, Path]:
+    """Return where the cluster keeps its copies of the etcd TLS files, by setting."""
+    names = "etcd_cafile", "etcd_certfile", "etcd_keyfile"
+    return {name: layout.pki / file for name, file in zip(names, ETCD_FILES, strict=True)}
 
 
 def design(
@@ -76,14 +63,8 @@ def design(
     cluster, listener = addresses.design(
         spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
     )
-    cluster = replace(
-        cluster,
-        max_nodes=spec.max_nodes,
-        max_pods=spec.max_pods,
-        load_balancer_pool=spec.load_balancer_pool,
-        etcd_servers=spec.etcd_servers,
-        shared_volumes=spec.shared_volumes,
-    )
+    fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
+    cluster = replace(cluster, **fixed)
     with contextlib.ExitStack() as undo:
         undo.enter_context(listener)
         if spec.advertise:
@@ -97,10 +78,9 @@ def design(
 
 def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
     """Write the files of a cluster that was designed; with the last one it exists."""
-    sources = spec.etcd_cafile, spec.etcd_certfile, spec.etcd_keyfile
-    for name, source in zip(ETCD_FILES, sources, strict=True):
-        if source is not None:
-            write_private(layout.pki / name, source.read_bytes(), durable=True)
+    for name, copy in etcd_files(layout).items():
+        if (source := getattr(spec, name)) is not None:
+            write_private(copy, source.read_bytes(), durable=True)
     if spec.shared_volumes:
         Path(spec.shared_volumes, own_volumes.SHARED).mkdir(exist_ok=True)
     if cluster.machine is not None:

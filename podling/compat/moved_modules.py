@@ -61,9 +61,10 @@ _MOVES = {
     ("launcher", "programs.adapters"): "storage_socket this_machine:local_cloud_provider",
     ("launcher", "programs.standalone"): "apiserver kubelet runtime store",
     ("launcher", "programs.standalone.store"): "made_certificates:auto_tls",
+    ("launcher.apiserver", "cluster"): "user_flags",
     ("launcher.apiserver", "programs.standalone.apiserver"): (
         "apiserver_certificates apiserver_process apiserver_settings authentication_files "
-        "authentication_flags user_flags"
+        "authentication_flags"
     ),
     ("launcher.backups", "admin.backups"): "archive inheritance schedule",
     ("launcher.kubelet", "node.kubelet.shutdown"): "logind power_signal",

@@ -46,6 +46,14 @@ ATTRIBUTES: Mapping[str, Mapping[str, str]] = {
 }
 """Module -> old attribute of a class -> today's."""
 
+SPEC_ARGUMENTS = (
+    "replicas", "nodes", "timings", "max_nodes", "max_pods", "network", "load_balancer_pool",
+    "hollow_nodes", "scheduler_config", "controllers", "static_tokens", "oidc", "advertise", "name",
+    "shared_volumes", "etcd_servers", "etcd_cafile", "etcd_certfile", "etcd_keyfile",
+    "registry_mirror", "insecure_registry",
+)  # fmt: skip
+"""The released order of the positional arguments of `ClusterSpec`; newer settings follow them."""
+
 KIND_ATTRIBUTES = (
     "categories", "selectable_defaults", "selectable_fields", "served_subresources", "short_names",
     "singular", "storage_key", "storage_prefix", "storage_range", "subresource", "subresources",

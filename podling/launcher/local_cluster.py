@@ -9,8 +9,7 @@ import os
 import random
 import socket
 import subprocess
-from collections.abc import Callable, Iterator, Sequence
-from pathlib import Path
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, BinaryIO
 
 import podling
@@ -22,7 +21,7 @@ from podling.cluster import (
     cluster_network,
     cluster_spec,
     membership,
-    scheduler_config,
+    reconfiguration,
 )
 from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.cluster.cluster_spec import ClusterSpec
@@ -31,7 +30,6 @@ from podling.cluster.layout import LAUNCHER, Layout
 from podling.cluster.private_files import UNFINISHED, try_lock
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
-from podling.controlplane.apiserver.authentication import token_file
 from podling.launcher import hollow_nodes, outdated, strays, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.forking import (
@@ -86,8 +84,7 @@ class LocalCluster:
         holder ended in whatever way, the whole cluster is killed and its folder removed.
         """
         deadline = Deadline(timeout, self._say)
-        path = spec.scheduler_config
-        profiles = scheduler_config.read(Path(path), self._say) if path else None
+        changes = reconfiguration.requested(spec, self._say)
         if not self.layout.lock(fork_client.NAME).exists():
             strays.check_none(self.layout)
         if self.layout.cluster_file.exists():
@@ -103,7 +100,7 @@ class LocalCluster:
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
-            cluster = self._reconfigure(cluster, spec, profiles)
+            cluster = self._reconfigure(cluster, changes)
             self._start_fork_server(cluster, listener, tether, deadline)
             self._ensure_credentials(cluster)
             Startup(self.layout, cluster, self._say).run(deadline)
@@ -276,26 +273,11 @@ class LocalCluster:
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 
-    def _reconfigure(self, cluster: Cluster, spec: ClusterSpec, profiles: str | None) -> Cluster:
-        """Apply what is not None, and stop the processes that have to read it again."""
-        replicas = [replica.name for replica in cluster.replicas]
-        nodes = [node.name for node in cluster.nodes]
-        tokens = spec.static_tokens and token_file.hashed(spec.static_tokens)
-        settings: dict[str, tuple[Any, list[str]]] = {
-            "hollow_nodes": (spec.hollow_nodes, [HOLLOW_NODES]),
-            "scheduler_config": (profiles, replicas),
-            "controllers": (spec.controllers, replicas),
-            "static_tokens": (tokens, replicas),
-            "oidc": (spec.oidc, replicas),
-            "registry_mirror": (spec.registry_mirror, nodes),
-            "insecure_registry": (spec.insecure_registry, nodes),
-        }
-        changed = cluster
-        for field, (value, readers) in settings.items():
-            if value not in (None, getattr(cluster, field)):
-                self.stop(readers)
-                changed = dataclasses.replace(changed, **{field: value})
-        if changed is not cluster:
+    def _reconfigure(self, cluster: Cluster, changes: Mapping[str, Any]) -> Cluster:
+        """Save the changed settings, and stop the processes that must read them again."""
+        changed, readers = reconfiguration.plan(cluster, changes)
+        if changed != cluster:
+            self.stop(readers)
             cluster_file.save(changed, self.layout.cluster_file)
         return changed
 

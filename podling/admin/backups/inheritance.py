@@ -7,9 +7,7 @@ from typing import Any
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
-
-NEVER = frozenset({"machine", "established"})
-"""The fields of `Cluster` that have a default but are no settings."""
+from podling.cluster.settings import STORED
 
 
 def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
@@ -31,11 +29,11 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
 
     Raises LauncherError if the result does not fit the objects of the backup.
     """
-    own = NEVER | given | ({"max_nodes"} if cluster.machine else set())
+    own = given | ({"max_nodes"} if cluster.machine else set())
     inherited = {
-        field.name: getattr(former, field.name)
-        for field in dataclasses.fields(Cluster)
-        if field.name not in own and getattr(cluster, field.name) == _default(field)
+        row.name: getattr(former, row.name)
+        for row in STORED
+        if row.name not in own and getattr(cluster, row.name) == row.default
     }
     cluster = dataclasses.replace(cluster, **inherited)
     if cluster.node_cidr_mask_size != former.node_cidr_mask_size:
@@ -44,8 +42,3 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
             f"but the Nodes of the backup have /{former.node_cidr_mask_size}: leave it out"
         )
     return cluster
-
-
-def _default(field: "dataclasses.Field[object]") -> object:
-    factory = field.default_factory
-    return field.default if factory is dataclasses.MISSING else factory()

@@ -10,11 +10,11 @@ from podling.cluster import cluster_file, scheduler_config
 from podling.cluster.errors import LauncherError
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
+from podling.cluster.user_flags import read_token_file
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.scheduler.configuration import loading
 from podling.kube.client import kubeconfig
 from podling.node.kubelet.pods import static_pods
-from podling.programs.standalone.apiserver.user_flags import read_token_file
 from podling.programs.standalone.kubelet import configuration_file
 from podling.programs.standalone.store import config_file
 

@@ -7,13 +7,13 @@ from pathlib import Path
 
 from podling.cluster.certificates import CredentialsError, ensure_token_key
 from podling.cluster.private_files import locked
+from podling.cluster.user_flags import read_token_file
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.programs.standalone.apiserver.apiserver_certificates import LOCK
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
-from podling.programs.standalone.apiserver.user_flags import read_token_file
 
 
 def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from podling.cluster import flag_values
 from podling.cluster.flag_values import SettingsError
-from podling.programs.standalone.apiserver.user_flags import OidcFlags, check_https
+from podling.cluster.user_flags import OidcFlags, check_https
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 EXPIRATION_MIN, EXPIRATION_MAX = 3600, 1 << 32

@@ -1,20 +1,61 @@
-"""How people sign in besides by certificate, as `podling up` and `apiserver` are told it.
+"""The flags for static tokens and OIDC, which `podling up` and `podling apiserver` share.
 
-Names and meanings are kube-apiserver's (Kubernetes reference, "kube-apiserver").
+Their names and meanings are those of kube-apiserver.
 """
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 from podling.aiokit.tls import verifying_context
 from podling.cluster.flag_values import SettingsError
+from podling.cluster.setting_rows import Flag
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.kube.encoding import config_files
 
 SIGNING_ALGS = ("ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512")
+TOKEN_AUTH_FILE = Flag(
+    "token_auth_file",
+    "",
+    'CSV file of static bearer tokens, with lines such as: token,user,uid,"group1,group2".',
+    path="file",
+)
+OIDC_FLAGS = (
+    Flag(
+        "oidc_issuer_url",
+        "",
+        "HTTPS URL of the OpenID Connect (OIDC) provider whose ID tokens are accepted.",
+        "URL",
+    ),
+    Flag("oidc_client_id", "", "Client ID that ID tokens must have as their audience.", "ID"),
+    Flag(
+        "oidc_ca_file",
+        "",
+        "CA bundle of the OIDC issuer (default: system trust store).",
+        path="file",
+    ),
+    Flag("oidc_username_claim", "sub", "Claim of the ID token that holds the user name.", "CLAIM"),
+    Flag(
+        "oidc_username_prefix",
+        "",
+        "Prefix for user names, or '-' for none (default: the issuer URL and '#', but none if the "
+        "claim is 'email').",
+        "PREFIX",
+    ),
+    Flag("oidc_groups_claim", "", "Claim that lists the user's groups (default: none).", "CLAIM"),
+    Flag("oidc_groups_prefix", "", "Prefix for group names (default: none).", "PREFIX"),
+    Flag(
+        "oidc_required_claim",
+        (),
+        "Claim that every ID token must have, with its value.",
+        "KEY=VALUE",
+        repeatable=True,
+    ),
+    Flag("oidc_signing_algs", "RS256", "Accepted signing algorithms, comma-separated.", "LIST"),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +90,13 @@ class OidcFlags:
                 raise SettingsError("--oidc-issuer-url and --oidc-client-id must be given together")
             check_https("oidc-issuer-url", config.issuer_url)
         return config
+
+
+def read_oidc(**given: Any) -> OidcConfig:
+    """Return the OIDC setting for the --oidc-* flags of `podling up`. Raises SettingsError."""
+    if "oidc_issuer_url" not in given:
+        raise SettingsError("--oidc-* options replace all earlier ones: give --oidc-issuer-url")
+    return OidcFlags(**given).oidc()
 
 
 def read_token_file(path: str) -> str:

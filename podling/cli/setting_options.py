@@ -1,0 +1,110 @@
+"""Turns the table of settings into command-line options, and their values back into settings."""
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from podling.cli.sections import SectionOption
+from podling.cluster import settings, settings_file
+from podling.cluster.flag_values import SettingsError
+from podling.cluster.setting_rows import Flag, Setting
+
+Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
+
+
+def setting_options(*names: str, for_up: bool = False) -> Decorator:
+    """Add the flags of the named settings to a command.
+
+    With `for_up`, the help marks those that can change an existing cluster.
+    """
+
+    def decorate(command: Callable[..., Any]) -> Callable[..., Any]:
+        for row in reversed([settings.ALL[name] for name in names]):
+            for flag in reversed(row.flags):
+                command = _option(row, flag, for_up=for_up)(command)
+        return command
+
+    return decorate
+
+
+def _option(row: Setting, flag: Flag, *, for_up: bool) -> Decorator:
+    notes = " Repeatable." if flag.repeatable else ""
+    if for_up and row.restarts and flag is row.flags[0]:
+        notes += f" A change restarts the {row.restarts.value}."
+    return click.option(
+        f"--{flag.key}",
+        cls=SectionOption,
+        section=row.section.value,
+        help=flag.help + notes,
+        metavar=flag.metavar or ("N" if flag.limits else None),
+        type=_type(row, flag),
+        multiple=flag.repeatable,
+        default=() if flag.repeatable else flag.default,
+        show_default=bool(flag.default),
+        callback=_joining(row) if flag.repeatable and not row.read else None,
+    )
+
+
+def _type(row: Setting, flag: Flag) -> Any:
+    if flag.limits:
+        return click.IntRange(*flag.limits)
+    if flag.choices:
+        return click.Choice(flag.choices)
+    if flag.path == "directory":
+        return _OptionalPath(exists=True, file_okay=False, resolve_path=True)
+    if flag.path and (row.read or row.store):  # Those read the file and explain their failures.
+        return click.Path(dir_okay=False)
+    if flag.path:
+        return click.Path(exists=True, dir_okay=False, path_type=Path)
+    return str if flag.repeatable else type(flag.default)
+
+
+class _OptionalPath(click.Path):
+    """A path for which the empty string means none."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return value and super().convert(value, param, ctx)
+
+
+def _joining(row: Setting) -> Callable[[click.Context, click.Parameter, tuple[str, ...]], str]:
+    """Return a callback that checks the values of a repeated flag and joins them with commas."""
+
+    def join(_context: click.Context, _option: click.Parameter, values: tuple[str, ...]) -> str:
+        text = ",".join(values)
+        try:
+            if row.check:
+                row.check(text)
+        except ValueError as error:
+            raise click.UsageError(str(error)) from None
+        return text
+
+    return join
+
+
+def use_config_file(context: click.Context, _: click.Parameter, path: Path | None) -> None:
+    """Make the values of a `--config` file the defaults of the flags, so that flags win."""
+    if path is None or context.resilient_parsing:
+        return
+    values = settings_file.read(path)
+    for option in context.command.params:
+        try:
+            if option.name in values:
+                option.type_cast_value(context, values[option.name])
+        except click.BadParameter as error:
+            key = option.opts[0].removeprefix("--")
+            raise SettingsError(f"{path}: {key}: {error.message}") from None
+    context.default_map = values
+
+
+def given_settings(context: click.Context, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings that were typed or are in the `--config` file. Raises SettingsError."""
+    sources = ParameterSource.COMMANDLINE, ParameterSource.DEFAULT_MAP
+    given = {}
+    for row in settings.ALL.values():
+        names = [each.name for each in row.flags]
+        if flags := {n: options[n] for n in names if context.get_parameter_source(n) in sources}:
+            given[row.name] = row.read(**flags) if row.read else flags[row.name]
+    return given

@@ -1,0 +1,54 @@
+"""Decides what a `ClusterSpec` changes in an existing cluster, and what it cannot change."""
+
+import dataclasses
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from podling.cluster import membership, settings
+from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
+from podling.cluster.cluster_spec import ClusterSpec, etcd_files
+from podling.cluster.layout import Layout
+from podling.cluster.setting_rows import Restart
+
+
+def requested(spec: ClusterSpec, say: Callable[[str], None]) -> dict[str, Any]:
+    """Return the changeable settings that `spec` gives, as `cluster.yaml` stores them.
+
+    This reads the files that they name. Raises LauncherError.
+    """
+    values = {}
+    for row in settings.STORED:
+        if row.restarts and (value := getattr(spec, row.name)) is not None:
+            values[row.name] = row.store(value, say) if row.store else value
+    return {name: value for name, value in values.items() if value is not None}
+
+
+def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str]]:
+    """Return the cluster with `values` applied, and the processes that must restart for that."""
+    changed = {name: value for name, value in values.items() if value != getattr(cluster, name)}
+    restarts = {settings.ALL[name].restarts for name in changed}
+    processes = {
+        Restart.HOLLOW_NODES: [HOLLOW_NODES],
+        Restart.REPLICAS: [replica.name for replica in cluster.replicas],
+        Restart.NODES: [node.name for node in cluster.nodes],
+    }
+    names = [name for kind, listed in processes.items() if kind in restarts for name in listed]
+    return dataclasses.replace(cluster, **changed), names
+
+
+def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a warning for each given setting that differs from what was fixed at creation."""
+    files = etcd_files(layout)
+    for name, value in given.items():
+        row = settings.ALL[name]
+        fixed = f"--{row.flags[0].key} is for a new cluster; this one"
+        if name in files:
+            if not (files[name].exists() and files[name].read_bytes() == value.read_bytes()):
+                yield f"{fixed} reads {files[name]} when it starts"
+        elif row.restarts is None:
+            current = row.current(cluster) if row.current else getattr(cluster, name)
+            current = "" if current is None else current
+            if value not in (current, settings.AUTO_NETWORK):
+                yield f"{fixed} keeps its own: {'none' if current == '' else current}"
+                if name == "advertise" and cluster.machine is not None:
+                    yield membership.how_to_move(cluster.machine)

@@ -1,0 +1,194 @@
+"""The table of a cluster's settings. Each setting is declared here and nowhere else.
+
+From a row follow its flag of `podling up`, its key in `--config` and in `cluster.yaml`, its field
+of `ClusterSpec` and of the pytest marker, and what `up` and a restore do with it. To add a setting,
+add a row to `Settings` and read `cluster.NAME` where it takes effect.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from podling.cluster import scheduler_config as scheduler_files
+from podling.cluster import user_flags
+from podling.cluster.setting_rows import Restart, Section, rows, setting
+from podling.cluster.timings import PROFILES
+from podling.controlplane.apiserver.authentication import token_file
+from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.controlplane.controllers import selection
+from podling.node.images.registry_settings import RegistrySettings
+
+AUTO_NETWORK = "auto"
+HOLLOW_NODES_MAX = 20_000
+DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
+
+
+def _read_scheduler_config(path: Path | str, say: Callable[[str], None]) -> str | None:
+    return scheduler_files.read(Path(path), say) if path else None
+
+
+@dataclass(frozen=True, slots=True)
+class CreationSettings:
+    """Settings that only shape a new cluster. `cluster.yaml` has their results, such as names."""
+
+    replicas: int = setting(
+        3,
+        Section.COMMON,
+        "Number of control-plane replicas. Three survive the loss of one.",
+        limits=(1, 9),
+        current=lambda cluster: len(cluster.replicas),
+    )
+    nodes: int = setting(
+        3,
+        Section.COMMON,
+        "Number of nodes, which run the pods.",
+        limits=(0, 64),
+        current=lambda cluster: len(cluster.nodes),
+    )
+    timings: str = setting(
+        "local",
+        Section.CONTROL_PLANE,
+        "Profile of heartbeats and timeouts: short ones for one machine, longer ones for several "
+        "machines, or those of upstream Kubernetes.",
+        choices=sorted(PROFILES),
+    )
+    network: str = setting(
+        AUTO_NETWORK,
+        Section.NETWORK,
+        "Address range of pods and Services. A private /16 gives each pod a network namespace and "
+        "needs root; 'loopback' gives each pod a loopback address; 'auto' picks a private range "
+        "where that works.",
+        metavar="auto|loopback|CIDR",
+        current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
+    )
+    advertise: str = setting(
+        "",
+        Section.MACHINES,
+        "Start a cluster that other machines can join at this IP address. This machine then runs "
+        "one replica and one node.",
+        metavar="ADDRESS",
+        current=lambda cluster: cluster.machine and cluster.machine.address,
+    )
+    name: str = setting(
+        "",
+        Section.MACHINES,
+        "Name of this machine; needs --advertise (default: its hostname).",
+        metavar="NAME",
+        current=lambda cluster: cluster.machine and cluster.machine.name,
+    )
+    etcd_cafile: Path | None = setting(
+        None,
+        Section.ETCD,
+        "CA bundle that verifies the etcd servers (default: system trust store).",
+        path="file",
+    )
+    etcd_certfile: Path | None = setting(
+        None, Section.ETCD, "Client certificate to present to etcd (default: none).", path="file"
+    )
+    etcd_keyfile: Path | None = setting(
+        None, Section.ETCD, "Private key of --etcd-certfile.", path="file"
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settings:
+    """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
+
+    max_nodes: int = setting(
+        0,
+        Section.CAPACITY,
+        "Autoscale up to N nodes while pods are unschedulable (default: no autoscaling).",
+        limits=(0, 64),
+    )
+    max_pods: int = setting(
+        110,
+        Section.CAPACITY,
+        "Maximum number of pods on each node. Above 253, there are enough addresses for only 32 "
+        "nodes, and above 509 for only 16.",
+        limits=(1, 1000),
+    )
+    hollow_nodes: int = setting(
+        0,
+        Section.CAPACITY,
+        "Number of simulated nodes to add. Their pods become Ready but run no process "
+        "(default: none).",
+        limits=(0, HOLLOW_NODES_MAX),
+        restarts=Restart.HOLLOW_NODES,
+    )
+    controllers: str = setting(
+        selection.ALL,
+        Section.CONTROL_PLANE,
+        "Controllers to run, such as '*,-deployment' for all but one, or '' for none.",
+        metavar="LIST",
+        check=selection.enabled,
+        restarts=Restart.REPLICAS,
+    )
+    scheduler_config: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "KubeSchedulerConfiguration file (default: the default profile of Kubernetes).",
+        path="file",
+        store=_read_scheduler_config,
+        restarts=Restart.REPLICAS,
+    )
+    """The path of the file in a `ClusterSpec`, and its text in a `Cluster`."""
+    load_balancer_pool: str = setting(
+        "",
+        Section.NETWORK,
+        "Unused addresses of this machine's network to assign to LoadBalancer Services (default: "
+        "addresses that only the cluster's machines can reach).",
+        metavar="CIDR",
+    )
+    registry_mirror: str = setting(
+        "",
+        Section.NETWORK,
+        "Mirror to try first for images of REGISTRY, which is docker.io if omitted, or '*' for "
+        "all registries.",
+        metavar="[REGISTRY=]URL",
+        repeatable=True,
+        check=lambda text: RegistrySettings.parse(text, ""),
+        restarts=Restart.NODES,
+    )
+    insecure_registry: str = setting(
+        "",
+        Section.NETWORK,
+        "Registry from which to accept any TLS certificate, or plain HTTP.",
+        metavar="HOST[:PORT]",
+        repeatable=True,
+        check=lambda text: RegistrySettings.parse("", text),
+        restarts=Restart.NODES,
+    )
+    shared_volumes: str = setting(
+        "",
+        Section.MACHINES,
+        "Directory that all machines mount at the same path. It backs the StorageClass "
+        "podling-shared.",
+        path="directory",
+    )
+    static_tokens: str = setting(
+        "",
+        Section.USERS,
+        flags=(user_flags.TOKEN_AUTH_FILE,),
+        read=lambda token_auth_file: user_flags.read_token_file(token_auth_file),
+        check=token_file.parse,
+        store=lambda text, _: token_file.hashed(text),
+        restarts=Restart.REPLICAS,
+    )
+    """The text of a token file. Only hashes are stored, since every machine reads them."""
+    oidc: OidcConfig = setting(
+        NO_OIDC,
+        Section.USERS,
+        flags=user_flags.OIDC_FLAGS,
+        read=user_flags.read_oidc,
+        restarts=Restart.REPLICAS,
+    )
+    etcd_servers: str = setting(
+        "",
+        Section.ETCD,
+        "Comma-separated URLs of an etcd cluster to use instead of the built-in store.",
+        metavar="URL,...",
+    )
+
+
+STORED = rows(Settings)
+ALL = {row.name: row for row in (*rows(CreationSettings), *STORED)}
