@@ -14,22 +14,29 @@ here.
 import asyncio
 import resource
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import cast
 
 from aiohttp import StreamReader, web
 
-CONNECTIONS_MAX = 4096
-"""Most anonymous connections allowed; half of the open file limit applies if that is lower."""
-BYTES_MAX = 32 << 20
-"""Most bytes that all anonymous connections together may have sent."""
-HEAD_MAX = 1 << 20
-"""Most bytes allowed in a request line and its headers, as in kube-apiserver."""
+
+@dataclass(frozen=True, slots=True)
+class AnonymousLimits:
+    """Limits on the connections of one server whose clients have not authenticated."""
+
+    connections_max: int = 4096
+    """Most anonymous connections allowed; half of the open file limit applies if that is lower."""
+    bytes_max: int = 32 << 20
+    """Most bytes that all anonymous connections together may have sent."""
+    head_max: int = 1 << 20
+    """Most bytes allowed in a request line and its headers, as in kube-apiserver."""
 
 
 class AnonymousPeers:
     """Tracks the unauthenticated connections of one server, across all of its listeners."""
 
-    def __init__(self) -> None:
+    def __init__(self, limits: AnonymousLimits | None = None) -> None:
+        self.limits = limits or AnonymousLimits()
         self._peers: dict[asyncio.BaseProtocol, AnonymousPeer] = {}
         """The connections, keyed by the server's protocol object, oldest first."""
         self.bytes = 0
@@ -43,7 +50,7 @@ class AnonymousPeers:
         handshake.
         """
         files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        if len(self._peers) >= min(CONNECTIONS_MAX, files // 2):
+        if len(self._peers) >= min(self.limits.connections_max, files // 2):
             self.give_up_oldest()
         peer = self._peers[protocol] = AnonymousPeer(self, protocol, cancel)
         return peer
@@ -68,7 +75,7 @@ class AnonymousPeers:
             return
         peer.bytes += size
         self.bytes += size
-        while self.bytes > BYTES_MAX:
+        while self.bytes > self.limits.bytes_max:
             next(each for each in self._peers.values() if each.bytes).abort()
 
     def discard(self, peer: "AnonymousPeer") -> None:
@@ -121,7 +128,7 @@ class AnonymousPeer(asyncio.Protocol):
             self._head += len(data)
         self.protocol.data_received(data)
         # The library stops reading when it has much of a body whose request is yet to be served.
-        if self._head > HEAD_MAX and self._transport.is_reading():
+        if self._head > self._peers.limits.head_max and self._transport.is_reading():
             self.abort()
         self._peers.charge(self, len(data))
 

@@ -75,7 +75,10 @@ def allow_many_files() -> None:
 
 
 async def run(
-    components: Sequence[Component], stop: Shutdown, expected: tuple[type[Exception], ...] = ()
+    components: Sequence[Component],
+    stop: Shutdown,
+    expected: tuple[type[Exception], ...] = (),
+    stop_deadline: float = STOP_DEADLINE,
 ) -> int:
     """Run `components` until a signal or `stop`; return the process's exit code (0 or 1).
 
@@ -100,16 +103,16 @@ async def run(
         )
         stop.failure = error
     finally:
-        await _stop_all(started)
+        await _stop_all(started, stop_deadline)
     return 0 if stop.failure is None else 1
 
 
-async def _stop_all(started: Sequence[Component]) -> None:
+async def _stop_all(started: Sequence[Component], deadline: float) -> None:
     for component in reversed(started):
         try:
-            async with asyncio.timeout(STOP_DEADLINE):
+            async with asyncio.timeout(deadline):
                 await component.stop()
         except TimeoutError:
-            log.error("%s did not stop within %.0f s", component.name, STOP_DEADLINE)
+            log.error("%s did not stop within %.0f s", component.name, deadline)
         except Exception as error:
             log.error("%s did not stop cleanly: %s", component.name, error, exc_info=error)

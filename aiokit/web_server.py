@@ -10,7 +10,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from podling.aiokit.acceptor import Acceptor, listen
-from podling.aiokit.anonymous_peers import AnonymousPeers
+from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
 
 BACKLOG = 1024
 
@@ -18,8 +18,8 @@ BACKLOG = 1024
 class WebServer:
     """Serves the application of `runner` from `start` to `stop`."""
 
-    def __init__(self, runner: web.AppRunner) -> None:
-        self.anonymous = AnonymousPeers()
+    def __init__(self, runner: web.AppRunner, limits: AnonymousLimits | None = None) -> None:
+        self.anonymous = AnonymousPeers(limits)
         """The unauthenticated connections. The application reports here which have
         authenticated.
         """

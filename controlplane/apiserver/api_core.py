@@ -1,6 +1,6 @@
-"""The API server without its sockets: store, cache, pipeline and the REST interface as a function.
+"""The API server without its sockets: watch cache, write pipeline and REST handler.
 
-The HTTP server, the gRPC service and the in-process transport are frontends of this.
+The HTTP server, the gRPC service and the in-process transport are its frontends.
 """
 
 import asyncio
@@ -42,6 +42,7 @@ from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest.in_flight import InFlight
+from podling.controlplane.apiserver.rest.request_handler import RequestHandler
 from podling.controlplane.apiserver.rest_assembly import RestAssembly
 from podling.controlplane.apiserver.server_leases import (
     component_pods,
@@ -77,13 +78,16 @@ from podling.kube.kinds import (
 from podling.kube.objects import errors
 
 RETRY_FIRST, RETRY_CAP = 0.01, 0.2
-"""Seconds between attempts to read the store, or to make the first objects."""
+"""The first and longest delay, in seconds, between attempts to read or bootstrap the store."""
 RENEW_FIRST, RENEW_CAP = 0.1, 2.0
-"""Seconds between attempts to renew the server's lease, of which each may cost the store one."""
+"""The first and longest delay, in seconds, between attempts to renew the server's lease.
+
+Each attempt may leave one more lease in the store.
+"""
 
 
 class ApiCore:
-    """Component: reads the store from `start` on, and makes the first objects of a cluster."""
+    """The component that follows the store, bootstraps the cluster and handles API requests."""
 
     name = "apiserver"
 
@@ -113,7 +117,7 @@ class ApiCore:
         self.registry = self._registry()
         self._webhooks = WebhookClient(self._cluster_ip)
         self._definitions = self._definition_controller()
-        self.lists = ObjectLists(self.cache, storage, self.heavy)
+        self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)
         self.watches = WatchStreams(
             self.cache, self.lists, dependencies.rng, config.watch_buffer_bytes
         )
@@ -121,21 +125,7 @@ class ApiCore:
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
-        self.handler = RestAssembly(
-            config,
-            dependencies,
-            self.catalogue,
-            self.cache,
-            self._cached,
-            self.lists,
-            self.watches,
-            self.registry,
-            self.access,
-            self.authentication,
-            self.in_flight,
-            self.metrics,
-            self.readiness,
-        ).handler()
+        self.handler = self._handler()
         new = NewObjects(
             storage, self.lists.refresh, dependencies.clock, dependencies.ids, system_objects.USER
         )
@@ -154,7 +144,7 @@ class ApiCore:
         )
 
     async def start(self) -> None:
-        """Return at once: the store may need others to start before it has a quorum."""
+        """Start the background tasks without waiting, since the store may not have a quorum yet."""
         await self.cache.start()
         await self._webhooks.start()
         await self._definitions.start()
@@ -168,7 +158,7 @@ class ApiCore:
             self._tasks.spawn(compactor.run(), name="compactor")
 
     def end_watches(self) -> None:
-        """Become unready, and end every watch in good order."""
+        """Become unready, and end every watch gracefully."""
         self._stopping = True
         self.cache.stop_watches()
 
@@ -188,13 +178,13 @@ class ApiCore:
         self.heavy.close()
 
     def event_batches(self) -> EventBatches:
-        """For event recorders in this process."""
+        """Return a batch writer of Events for the event recorders in this process."""
         storage, events = self._storage, self.catalogue.of(EVENT)
         leases, ids = EventLeases(storage, self._config.event_ttl_seconds), self._dependencies.ids
         return EventBatches(self.registry, self.access, storage, events, leases, ids)
 
     def checks(self) -> Mapping[str, str]:
-        """The readiness checks that need no I/O: name -> why it fails, empty if it passes."""
+        """Run the readiness checks that need no I/O. Maps each name to its failure, or to ""."""
         loaded = self.cache.loaded.is_set()
         return {
             "ping": "",
@@ -208,7 +198,7 @@ class ApiCore:
         }
 
     async def ready(self) -> None:
-        """Wait until everything that a new cluster begins with is there."""
+        """Wait until the watch cache has loaded and the system objects of the cluster exist."""
         await self.cache.loaded.wait()
         await self._bootstrap.done.wait()
         if self._endpoint_reconciler is not None:
@@ -222,7 +212,7 @@ class ApiCore:
             await self._endpoint_reconciler.start()
 
     async def _catch_up(self) -> None:
-        """Wait for the default policy, and until the cache is as new as the store."""
+        """Wait until the default roles exist and the watch cache has caught up with the store."""
         try:
             async with asyncio.timeout(REFRESH_SECONDS):
                 await self._bootstrap.policy_done.wait()
@@ -348,6 +338,23 @@ class ApiCore:
                 self._dependencies.on_death,
             )
         )
+
+    def _handler(self) -> RequestHandler:
+        return RestAssembly(
+            self._config,
+            self._dependencies,
+            self.catalogue,
+            self.cache,
+            self._cached,
+            self.lists,
+            self.watches,
+            self.registry,
+            self.access,
+            self.authentication,
+            self.in_flight,
+            self.metrics,
+            self.readiness,
+        ).handler()
 
     def _cluster_ip(self, namespace: str, name: str) -> str:
         found = self._lookup_cached(self.catalogue.of(SERVICE), namespace, name)

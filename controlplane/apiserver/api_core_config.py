@@ -58,6 +58,8 @@ class ApiCoreConfig:
     """Pods may have addresses in 127.0.0.0/8."""
     watch_buffer_bytes: int = 16 << 20
     """What may wait for one watching client before it is cut off."""
+    catch_up_seconds: float = 3.0
+    """Seconds that a read waits for the watch cache to reach the requested resourceVersion."""
     values_max: int = 125_000
     """The most JSON values in a stored object, defaults included; a dense CRD of 1.5 MiB has
     110,000. A request body may have more, so that any object that was read can be sent back."""

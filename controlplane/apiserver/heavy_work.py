@@ -39,9 +39,10 @@ def weigh(value: bytes, *, waits: bool) -> int:
 class HeavyWork:
     """One thread for all heavy work of a server, started when it is first needed."""
 
-    def __init__(self, light: int = LIGHT) -> None:
+    def __init__(self, light: int = LIGHT, turn_seconds: float = TURN) -> None:
         """`light`: the greatest weight that is worked on in the event loop."""
         self._light = light
+        self._turn_seconds = turn_seconds
         self.done = 0
         """How often something went to the thread."""
         self._thread: ThreadPoolExecutor | None = None
@@ -86,7 +87,7 @@ class HeavyWork:
 
     def turn(self) -> "Turn":
         """For one piece of work that is done in the loop, in steps."""
-        return Turn(self._queue)
+        return Turn(self._queue, self._turn_seconds)
 
     def close(self) -> None:
         """Give the threads back; what they are doing is not waited for."""
@@ -102,8 +103,9 @@ class Turn:
     block others no longer than one does.
     """
 
-    def __init__(self, queue: asyncio.Lock) -> None:
+    def __init__(self, queue: asyncio.Lock, seconds: float) -> None:
         self._queue = queue
+        self._seconds = seconds
         self._ends = 0.0
 
     async def step(self) -> None:
@@ -112,4 +114,4 @@ class Turn:
         if loop.time() >= self._ends:
             async with self._queue:
                 await asyncio.sleep(0)
-            self._ends = loop.time() + TURN
+            self._ends = loop.time() + self._seconds

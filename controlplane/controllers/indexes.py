@@ -7,9 +7,8 @@ Lookups return views (`Informer.view`), which must not be modified.
 
 from functools import partial
 
-from podling.controlplane.controllers import pod_state
 from podling.kube.control.informer import Informer
-from podling.kube.objects import label_selectors, meta
+from podling.kube.objects import label_selectors, meta, pod_state
 from podling.kube.objects.label_selectors import LabelSelector
 from podling.kube.objects.meta import Object
 

@@ -7,13 +7,12 @@ Source: the Kubernetes document "Disruptions: Pod disruption conditions".
 
 from contextlib import suppress
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH, Client
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import conditions, disruption, meta, timestamps
+from podling.kube.objects import conditions, disruption, meta, pod_state, timestamps
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 

@@ -12,8 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from podling.controlplane.controllers import pod_state
-from podling.kube.objects import meta, timestamps
+from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"

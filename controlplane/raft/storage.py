@@ -7,7 +7,6 @@ driver, and read again only here.
 from dataclasses import dataclass, field
 
 from podling.controlplane.raft.messages import Entry, HardState, SnapshotMeta
-from podling.controlplane.raft.quorum import Configuration
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,8 +20,3 @@ class StoredState:
     """The log, without gaps; it may begin anywhere up to `snapshot.index + 1`."""
     base_term: int = 0
     """Term of the entry before the first of `entries`, if it is not the snapshot's."""
-
-
-def first_start(configuration: Configuration) -> StoredState:
-    """The state of a member that never ran, in a cluster of these members."""
-    return StoredState(snapshot=SnapshotMeta(configuration=configuration))

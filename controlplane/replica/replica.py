@@ -18,7 +18,7 @@ from podling.controlplane.replica.errors import (
 )
 from podling.controlplane.replica.leadership import Leadership, OnLeadership
 from podling.controlplane.replica.members.membership import Member, Membership
-from podling.controlplane.replica.members.roster import OnMembership, Roster
+from podling.controlplane.replica.members.roster import Roster
 from podling.controlplane.replica.membership_changes import MembershipChanges
 from podling.controlplane.replica.peer_events import PeerEvents
 from podling.controlplane.replica.running import ReplicaDependencies, Running
@@ -257,13 +257,6 @@ class Replica:
     def membership(self) -> Membership:
         """The members as of the last entry applied here."""
         return self._roster.membership
-
-    def subscribe_membership(self, callback: OnMembership) -> Callable[[], None]:
-        """Call back with the members whenever they change; returns the way to end that.
-
-        Called from the event loop; must not raise.
-        """
-        return self._roster.subscribe(callback)
 
     async def add_member(
         self, member_id: int, member: Member, *, timeout: float | None = None

@@ -14,6 +14,7 @@ from podling.kube.objects import (
     label_selectors,
     meta,
     pod_resources,
+    pod_state,
     quantity,
     resource_claims,
     volumes,
@@ -208,7 +209,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
     preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
     requests = _requests(pod)
     node_name = spec.get("nodeName") or ""
-    finished = phase in ("Succeeded", "Failed")
+    finished = phase in pod_state.FINISHED
     deleting = meta.is_deleting(pod)
     return PodInfo(
         key=meta.key(pod),

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Any
 
 from podling.controlplane.scheduler.devices.allocator import Allocator
 from podling.controlplane.scheduler.devices.inventory import Allocations, Inventory
@@ -30,9 +30,6 @@ from podling.controlplane.scheduler.plugins.volume_binding import (
 from podling.controlplane.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from podling.controlplane.scheduler.plugins.volume_zone import VolumeZone
 from podling.controlplane.scheduler.pod_info import DEFAULT_SCHEDULER, PodInfo
-
-MIN_FEASIBLE_NODES: Final = 100
-"""This many nodes that may have a pod are always looked for."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +69,8 @@ class Profile:
     """Nodes with victims that are looked for: a number, or a percentage if that is more."""
     volume_bind_timeout: float = 600.0
     """Seconds that a pod's volumes may take."""
+    min_feasible_nodes: int = 100
+    """This many nodes that may have a pod are always looked for."""
 
     def using(self, plugin: Plugin[Any]) -> "Profile":
         """With `plugin` in place of the one of its name, if that is enabled."""
@@ -86,7 +85,7 @@ class Profile:
 
     def feasible_nodes_to_find(self, nodes: int) -> int:
         share = nodes * self.percentage_of_nodes_to_score // 100
-        return max(MIN_FEASIBLE_NODES, share)
+        return max(self.min_feasible_nodes, share)
 
     def may_enqueue(self, pod: PodInfo) -> bool:
         return all(each.plugin.pre_enqueue(pod) for each in self.plugins)

@@ -41,6 +41,10 @@ class StoreConfig:
     corrupt_check_interval: float = 0.0
     """How often the leader has the members compare their keys (etcd: --corrupt-check-time); 0:
     never."""
+    max_unapplied: int = 5000
+    """Committed entries that may wait to be applied before no more is proposed, as in etcd."""
+    max_reads: int = 10_000
+    """Linearizable reads that may wait for the leader's word."""
 
     @property
     def quota(self) -> int:

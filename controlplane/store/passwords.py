@@ -37,7 +37,8 @@ class Passwords(Protocol):
 class BcryptPasswords:
     """As etcd keeps them: bcrypt, with `cost` doublings of the work (etcd: --bcrypt-cost)."""
 
-    def __init__(self, cost: int) -> None:
+    def __init__(self, cost: int, max_waiting: int = MAX_WAITING) -> None:
+        self._max_waiting = max_waiting
         self._cost = cost
         self._executor: ThreadPoolExecutor | None = None
         self._waiting = 0
@@ -64,7 +65,7 @@ class BcryptPasswords:
         return cost.isdigit() and int(cost) <= max(self._cost, MAX_COST)
 
     async def _run(self, work: Callable[[], T]) -> T:
-        if self._waiting >= MAX_WAITING:
+        if self._waiting >= self._max_waiting:
             raise errors.TooManyRequests
         if self._executor is None:
             self._executor = ThreadPoolExecutor(1, thread_name_prefix="passwords")

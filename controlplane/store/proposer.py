@@ -10,17 +10,12 @@ from podling.controlplane.store import requests as rq
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.machine import commands
-from podling.controlplane.store.machine.later_commands import OnBehalf
+from podling.controlplane.store.machine.commands import OnBehalf
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
-
-MAX_UNAPPLIED = 5000
-"""Committed entries that may wait to be applied before no more is proposed, as in etcd."""
 
 CAPABLE_TIMEOUT = 1.0
 """Seconds that a command waits for all members to understand it."""
 
-MAX_READS = 10_000
-"""Linearizable reads that may wait for the leader's word."""
 
 _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
     replica_errors.NoLeader: errors.NoLeader,
@@ -61,7 +56,7 @@ class Proposer:
         if commands.version_of(command) > self._machine.cluster_version:
             await self._capable(commands.version_of(command))
         try:
-            if self._replica.unapplied > MAX_UNAPPLIED:
+            if self._replica.unapplied > self._config.max_unapplied:
                 raise errors.TooManyRequests
             result = await self._replica.propose(
                 command,
@@ -91,7 +86,7 @@ class Proposer:
 
         Raises NoLeader, Stopped, and TooManyRequests.
         """
-        if self._reads >= MAX_READS:
+        if self._reads >= self._config.max_reads:
             raise errors.TooManyRequests
         self._reads += 1
         try:

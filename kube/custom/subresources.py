@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from podling.kube.custom import columns
 from podling.kube.objects import meta
 from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object
@@ -105,8 +104,3 @@ def selectable_fields(fields: Iterable[Mapping[str, str]]) -> dict[str, tuple[st
     """Map the name of each of a version's `selectableFields` to its path in the object."""
     names = [field["jsonPath"].removeprefix(".") for field in fields]
     return {name: tuple(name.split(".")) for name in names}
-
-
-def selectable_text(value: Any) -> str:
-    """Return the string that a field selector compares a value with; empty for a missing value."""
-    return "" if value is None else columns.text_of(value)

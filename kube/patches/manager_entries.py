@@ -19,8 +19,6 @@ APPLY = "Apply"
 UPDATE = "Update"
 UPDATERS_MAX = 10
 """Most `Update` entries that an object may have. Older ones are merged."""
-NAME_SIZE_MAX = 128
-"""Most bytes allowed in a manager's name."""
 ANCIENT = "ancient-changes"
 """The manager name of the entry into which the oldest `Update` entries are merged."""
 
@@ -63,14 +61,6 @@ class Writer(Struct, frozen=True):
         if self.subresource:
             entry["subresource"] = self.subresource
         return entry
-
-
-def manager_name(field_manager: str, user_agent: str) -> str:
-    """Return the request's `fieldManager`, or else its `User-Agent` up to the first slash."""
-    if field_manager:
-        return field_manager
-    printable = "".join(filter(str.isprintable, user_agent.partition("/")[0]))
-    return printable.encode()[:NAME_SIZE_MAX].decode(errors="ignore")
 
 
 def of(obj: Mapping[str, Any] | None) -> list[Object]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from podling.kube import kinds
-from podling.kube.objects import meta, pod_resources, resource_lists, timestamps
+from podling.kube.objects import meta, pod_resources, pod_state, resource_lists, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_resources import HUGE_PAGES, LIMITS, REQUESTS
 from podling.kube.objects.resource_lists import ResourceList
@@ -93,7 +93,7 @@ def _has_ended(pod: Object, now: float) -> bool:
     """Whether the pod is finished or past its deletion grace period, as on a lost node. It is then
     free.
     """
-    if (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
+    if pod_state.is_finished(pod):
         return True
     if not meta.is_deleting(pod):
         return False

@@ -7,6 +7,7 @@ from pathlib import Path
 import grpc.aio
 
 from podling.aiokit import clock_jumps
+from podling.aiokit.anonymous_peers import AnonymousLimits
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
@@ -58,6 +59,8 @@ class KubeletConfig:
     CIDR: pods are worked on before the node is Ready. Needs `addresses`."""
     cgroup_parent: str = ""
     """Below which the runtime is to put all pods; empty: where it likes."""
+    anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
+    """Limits on unauthenticated connections to the kubelet API."""
     register_ready: bool = False
     """Register the Node as Ready at once, which saves a write where startup cannot fail."""
     clock_check_interval: float = clock_jumps.INTERVAL

@@ -433,6 +433,7 @@ class Kubelet:
             client_authority=self._config.client_authority,
             revoked_groups=self._config.revoked_groups,
             port=self._config.port,
+            anonymous=self._config.anonymous,
         )
         streams = StreamHandlers(StreamRequests(self._pods.pod, self._cache, self._runtime))
         tokens = TokenAccess(self._client, self._config.node_name)

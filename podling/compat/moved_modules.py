@@ -41,6 +41,8 @@ _MOVES = {
     (f"{_API}.service_claims", f"{_API}.allocators"): (
         "claim_repair node_ports service_addresses service_node_ports"
     ),
+    ("controlplane.controllers", "kube.objects"): "pod_state",
+    ("controlplane.store.machine", "controlplane.store.machine"): "later_commands:flat_commands",
     ("controlplane.replica.members", "controlplane.replica"): "membership_changes",
     ("kube", "kube.client"): "http_transport kubeconfig transport",
     ("kube", "kube.control"): (

@@ -6,7 +6,7 @@ from functools import partial
 from aiohttp import web
 
 from podling.aiokit.acceptor import Acceptor, listen
-from podling.aiokit.anonymous_peers import AnonymousPeers
+from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
 from podling.proxy.services.listeners import OnProblem
 from podling.proxy.services.routing_table import HealthCheck
 
@@ -16,12 +16,14 @@ BACKLOG = 128
 class HealthChecks:
     """An HTTP server for each port; status and body are kube-proxy's."""
 
-    def __init__(self, address: str, on_problem: OnProblem) -> None:
+    def __init__(
+        self, address: str, on_problem: OnProblem, limits: AnonymousLimits | None = None
+    ) -> None:
         self._address = address
         self._on_problem = on_problem
         self._checks: Mapping[int, HealthCheck] = {}
         self._servers: dict[int, Acceptor] = {}
-        self._anonymous = AnonymousPeers()
+        self._anonymous = AnonymousPeers(limits)
 
     async def apply(self, checks: Mapping[int, HealthCheck]) -> bool:
         """Serve these ports and no others. False if one could not be opened."""

@@ -16,7 +16,7 @@ from podling.aiokit import addresses
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
 from podling.aiokit.relay.destinations import Outbound, PortMap
 from podling.aiokit.relay.relays import Relays, Serving
-from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
+from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
 
 
@@ -34,23 +34,6 @@ class ProxySockets(Protocol):
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         """A socket from which `endpoint` sees the address `client`; None if there can be none."""
-
-
-class OwnSockets:
-    """`ProxySockets` of a proxy that shares nothing."""
-
-    def __init__(self) -> None:
-        self.affinities = Affinities(memoryview(bytearray(AFFINITY_BYTES)))
-        self.ports: PortMap = {}
-
-    async def listen(self, frontend: Frontend) -> socket.socket:
-        return addresses.listen(*frontend)
-
-    async def release(self, frontend: Frontend) -> None:
-        """Closing the socket was all there is to do."""
-
-    def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
-        return addresses.local_source_socket(kind, client, endpoint)
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.

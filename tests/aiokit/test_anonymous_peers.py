@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from podling.aiokit import anonymous_peers, http_upgrade
-from podling.aiokit.anonymous_peers import HEAD_MAX
+from podling.aiokit import http_upgrade
+from podling.aiokit.anonymous_peers import AnonymousLimits
 from podling.aiokit.http_upgrade import Connection
 from podling.aiokit.web_server import WebServer
 from tests.controlplane.apiserver.server import HOST, Certificates
@@ -18,6 +18,7 @@ from tests.waiting import until
 
 PATIENCE = 20.0
 """Seconds; less than a peer has for its first request."""
+HEAD_MAX = AnonymousLimits().head_max
 HEADER = b"A: " + b"a" * 8000 + b"\r\n"
 
 
@@ -28,10 +29,10 @@ def request(path: str, body: bytes = b"") -> bytes:
 class Site:
     """A server, and the connections that a test makes to it."""
 
-    def __init__(self, client_context: ssl.SSLContext | None) -> None:
+    def __init__(self, client_context: ssl.SSLContext | None, limits: AnonymousLimits) -> None:
         app = web.Application(client_max_size=8 * HEAD_MAX)
         app.router.add_post("/{what}", self._serve)
-        self.server = WebServer(web.AppRunner(app, handler_cancellation=True))
+        self.server = WebServer(web.AppRunner(app, handler_cancellation=True), limits)
         self.anonymous = self.server.anonymous
         self.port = 0
         self.connections: list[Connection] = []
@@ -60,10 +61,17 @@ class Site:
         return connection
 
 
+@pytest.fixture
+def limits() -> AnonymousLimits:
+    return AnonymousLimits()
+
+
 @pytest.fixture(params=["plain", "tls"])
-async def site(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Site]:
+async def site(
+    request: pytest.FixtureRequest, tmp_path: Path, limits: AnonymousLimits
+) -> AsyncIterator[Site]:
     files = Certificates(tmp_path) if request.param == "tls" else None
-    site = Site(files.client_context("nobody") if files else None)
+    site = Site(files.client_context("nobody") if files else None, limits)
     site.port = await site.server.start(HOST, 0, files.server_context("server") if files else None)
     yield site
     for connection in site.connections:
@@ -87,10 +95,8 @@ async def cut_off(connection: Connection) -> None:
 @pytest.mark.parametrize(
     "before", [b"", request("/ask"), request("/wait")], ids=["first", "second", "pipelined"]
 )
-async def test_a_head_is_bounded(
-    site: Site, monkeypatch: pytest.MonkeyPatch, before: bytes
-) -> None:
-    monkeypatch.setattr(anonymous_peers, "HEAD_MAX", 10 * len(HEADER))
+@pytest.mark.parametrize("limits", [AnonymousLimits(head_max=10 * len(HEADER))])
+async def test_a_head_is_bounded(site: Site, before: bytes) -> None:
     connection = await site.send(before)
     await until(lambda: site.anonymous.bytes == len(before), "what comes before has come")
     connection.writer.write(b"POST /ask HTTP/1.1\r\n" + HEADER * 100)
@@ -114,10 +120,8 @@ async def test_a_body_is_no_part_of_a_head(site: Site, path: str) -> None:
     ],
     ids=["unfinished head", "unread body", "pipelined requests"],
 )
-async def test_of_too_many_bytes_the_oldest_are_given_up(
-    site: Site, monkeypatch: pytest.MonkeyPatch, held: bytes
-) -> None:
-    monkeypatch.setattr(anonymous_peers, "BYTES_MAX", 100_000)
+@pytest.mark.parametrize("limits", [AnonymousLimits(bytes_max=100_000)])
+async def test_of_too_many_bytes_the_oldest_are_given_up(site: Site, held: bytes) -> None:
     known = await site.send(request("/login"))
     assert await status(known) == 204
     silent = await site.send(b"")
@@ -129,8 +133,8 @@ async def test_of_too_many_bytes_the_oldest_are_given_up(
         assert await status(connection) == 204
 
 
-async def test_answers_that_are_not_read_count(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(anonymous_peers, "BYTES_MAX", 100_000)
+@pytest.mark.parametrize("limits", [AnonymousLimits(bytes_max=100_000)])
+async def test_answers_that_are_not_read_count(site: Site) -> None:
     connection = await site.send(b"")
     await until(lambda: len(site.anonymous) == 1, "it is accepted")
     connection.writer.write(request("/large") * 3)

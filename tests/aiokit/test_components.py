@@ -8,7 +8,6 @@ import sys
 
 import pytest
 
-from podling.aiokit import components
 from podling.aiokit.components import Shutdown, run
 
 
@@ -69,13 +68,10 @@ async def test_a_death_of_something_vital_ends_the_process_with_failure(story: l
 
 
 @pytest.mark.parametrize("fails", ["stop", "hang"])
-async def test_one_that_does_not_stop_keeps_no_other_from_it(
-    story: list[str], fails: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(components, "STOP_DEADLINE", 0.01)
+async def test_one_that_does_not_stop_keeps_no_other_from_it(story: list[str], fails: str) -> None:
     stop = Shutdown()
     stop.request()
-    await run([Part("a", story), Part("b", story, fails)], stop)
+    await run([Part("a", story), Part("b", story, fails)], stop, stop_deadline=0.01)
     assert story[-1] == "stop a"
 
 

@@ -17,8 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.controlplane.controllers import pod_state
-from podling.kube.objects import conditions, meta
+from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.meta import Object
 from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine

@@ -22,7 +22,7 @@ from multidict import CIMultiDict
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
-from podling.aiokit.anonymous_peers import AnonymousPeers
+from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.authorization import impersonation
@@ -88,6 +88,7 @@ class HttpServerConfig:
     """How long requests may take to finish when the server stops."""
     body_bytes_max: int = 64 << 20
     """What the bodies of all requests may take together."""
+    anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     timeouts: PeerTimeouts = field(default_factory=PeerTimeouts)
 
 
@@ -144,7 +145,7 @@ class HttpServer:
         self._budget = BodyBudget(config.body_bytes_max)
         self._runner: web.ServerRunner | None = None
         self._acceptors: list[Acceptor] = []
-        self._anonymous = AnonymousPeers()
+        self._anonymous = AnonymousPeers(config.anonymous)
         self._tunnels = TaskSet("tunnels")
         self._coalescer = WriteCoalescer()
         self.port = 0

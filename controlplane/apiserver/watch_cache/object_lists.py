@@ -38,8 +38,6 @@ from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.objects import errors
 from podling.kube.objects.label_selectors import SelectorError
 
-CATCH_UP_SECONDS = 3.0
-"""How long a request waits until the cache has come to its revision."""
 REFRESH_SECONDS = 10.0
 """How long a request waits for the store's revision and for the cache to catch up."""
 CHARACTERS_OF_A_REQUIREMENT = 4
@@ -64,7 +62,10 @@ class Page:
 class ObjectLists:
     """Reads lists; raises ApiError or StorageError."""
 
-    def __init__(self, cache: WatchCache, storage: Storage, heavy: HeavyWork) -> None:
+    def __init__(
+        self, cache: WatchCache, storage: Storage, heavy: HeavyWork, catch_up_seconds: float
+    ) -> None:
+        self._catch_up_seconds = catch_up_seconds
         self._cache = cache
         self._storage = storage
         self._heavy = heavy
@@ -175,7 +176,7 @@ class ObjectLists:
     async def catch_up(self, revision: int) -> None:
         """Wait until the cache holds `revision`. Raises errors.Timeout."""
         try:
-            async with asyncio.timeout(CATCH_UP_SECONDS):
+            async with asyncio.timeout(self._catch_up_seconds):
                 await self._cache.reached(revision)
         except TimeoutError:
             raise errors.too_large_resource_version(revision, self._cache.revision) from None

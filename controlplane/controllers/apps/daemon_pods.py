@@ -9,12 +9,11 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.apps.history import POD_HASH_LABEL
 from podling.controlplane.controllers.nodes import taints
 from podling.controlplane.controllers.pod_control import pod_from_template
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import (
     NO_EXECUTE,

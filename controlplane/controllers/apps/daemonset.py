@@ -1,6 +1,5 @@
 """The DaemonSet controller, which runs a pod on every selected node."""
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.apps import daemon_pods
 from podling.controlplane.controllers.apps.daemon_pods import DaemonPlan
 from podling.controlplane.controllers.apps.failed_pods import FailedPods
@@ -12,7 +11,7 @@ from podling.controlplane.controllers.pod_control import PodControl
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import adoption, indexes, pod_state
+from podling.controlplane.controllers import adoption, indexes
 from podling.controlplane.controllers.apps import deployment_status, revisions, rollout
 from podling.controlplane.controllers.apps.deployment_status import Progress
 from podling.controlplane.controllers.apps.rollout import RECREATE, Scale
@@ -13,7 +13,7 @@ from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_contro
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import AlreadyExists, ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
 

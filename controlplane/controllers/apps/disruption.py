@@ -7,7 +7,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import indexes, pod_state
+from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
@@ -15,7 +15,7 @@ from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import disruption, label_selectors, meta, timestamps
+from podling.kube.objects import disruption, label_selectors, meta, pod_state, timestamps
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.label_selectors import SelectorError
 from podling.kube.objects.meta import Object

@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from random import Random
 
 from podling.aiokit.backoff import Backoff
-from podling.controlplane.controllers import pod_state
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 
 RETRY_FIRST, RETRY_CAP = 1.0, 900.0

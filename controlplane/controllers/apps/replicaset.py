@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import indexes, pod_ranking, pod_state
+from podling.controlplane.controllers import indexes, pod_ranking
 from podling.controlplane.controllers.batches import Failure
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
@@ -12,7 +12,7 @@ from podling.controlplane.controllers.pod_control import PodControl, pod_from_te
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
-from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects import conditions, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 
 BURST = 500

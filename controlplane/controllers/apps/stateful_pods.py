@@ -12,11 +12,10 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.apps.history import POD_HASH_LABEL, Revisions
 from podling.controlplane.controllers.pod_control import pod_from_template
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 
 NAME_LABEL = "statefulset.kubernetes.io/pod-name"

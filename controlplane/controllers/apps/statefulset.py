@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Sequence
 from functools import partial
 
-from podling.controlplane.controllers import batches, pod_state
+from podling.controlplane.controllers import batches
 from podling.controlplane.controllers.apps import stateful_claims, stateful_pods
 from podling.controlplane.controllers.apps.failed_pods import FailedPods
 from podling.controlplane.controllers.apps.history import History
@@ -17,7 +17,7 @@ from podling.controlplane.controllers.pod_control import EventTexts, PodControl
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
 

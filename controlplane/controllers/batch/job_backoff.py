@@ -6,9 +6,8 @@ Source: the Kubernetes document "Jobs: pod backoff failure policy".
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.batch.job_tally import Tally
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 
 CAP = 600.0
 """Longest backoff, in seconds."""

@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from podling.controlplane.controllers import pod_ranking, pod_state
+from podling.controlplane.controllers import pod_ranking
 from podling.controlplane.controllers.batch import job_backoff, job_policies
 from podling.controlplane.controllers.batch.job_backoff import Streak
 from podling.controlplane.controllers.batch.job_policies import FAIL_JOB, IGNORE
@@ -26,7 +26,7 @@ from podling.controlplane.controllers.batch.job_tally import (
     has_finalizer,
     index_of,
 )
-from podling.kube.objects import conditions, job_indexes, meta, timestamps
+from podling.kube.objects import conditions, job_indexes, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 
 BURST = 500

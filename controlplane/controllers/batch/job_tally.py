@@ -3,10 +3,9 @@
 from collections.abc import Sequence
 from functools import cached_property
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.batch import job_policies
 from podling.controlplane.controllers.batch.job_policies import FAIL_INDEX, IGNORE
-from podling.kube.objects import job_indexes, meta
+from podling.kube.objects import job_indexes, meta, pod_state
 from podling.kube.objects.meta import Object
 
 FINALIZER = "batch.kubernetes.io/job-tracking"

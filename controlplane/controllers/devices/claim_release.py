@@ -7,13 +7,12 @@ the claim was generated for that pod   it is deleted, although the pod may stay
 
 import contextlib
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.controlplane.controllers.devices.pod_claims import POD_CLAIM_NAME, claims_and_templates
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Result
-from podling.kube.objects import meta, resource_claims
+from podling.kube.objects import meta, pod_state, resource_claims
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from podling.kube.objects.resource_claims import FINALIZER

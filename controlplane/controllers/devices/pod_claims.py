@@ -7,14 +7,13 @@ import contextlib
 import zlib
 from typing import Final
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
-from podling.kube.objects import generated_names, meta, resource_claims
+from podling.kube.objects import generated_names, meta, pod_state, resource_claims
 from podling.kube.objects.errors import AlreadyExists, ApiError
 from podling.kube.objects.meta import Object
 

@@ -6,13 +6,13 @@ control plane's own pods are left alone: they run on replicas, which are not Nod
 Source: the Kubernetes document "Pod Lifecycle: garbage collection of Pods".
 """
 
-from podling.controlplane.controllers import pod_disruption, pod_state
+from podling.controlplane.controllers import pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, Result
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import MIRROR, Object
 

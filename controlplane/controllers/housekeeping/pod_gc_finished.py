@@ -5,12 +5,11 @@ Source: the page "Pod Lifecycle", section "Garbage collection of Pods"; pkg/cont
 
 from contextlib import suppress
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, Result
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 

@@ -11,13 +11,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 
-from podling.controlplane.controllers import pod_state
 from podling.kube.objects import (
     conditions,
     label_selectors,
     meta,
     node_selection,
     pod_resources,
+    pod_state,
     resource_lists,
 )
 from podling.kube.objects.meta import Object

@@ -16,7 +16,6 @@ import asyncio
 import logging
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
@@ -25,7 +24,7 @@ from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import NORMAL
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
-from podling.kube.objects import conditions, meta
+from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 

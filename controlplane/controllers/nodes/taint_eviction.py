@@ -10,7 +10,7 @@ Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 import asyncio
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import pod_disruption, pod_state
+from podling.controlplane.controllers import pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
@@ -18,7 +18,7 @@ from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
-from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects import conditions, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
 

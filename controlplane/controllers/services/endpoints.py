@@ -7,8 +7,7 @@ port numbers share slices. Source: the Kubernetes document "EndpointSlices".
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from podling.controlplane.controllers import pod_state
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 
 SERVICE_NAME = "kubernetes.io/service-name"

@@ -7,13 +7,12 @@ Admission gives each of them a finalizer, and this controller removes it. Source
 import contextlib
 from collections.abc import Mapping
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Relate, Subscriptions
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 

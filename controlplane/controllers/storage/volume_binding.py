@@ -7,7 +7,6 @@ handles volumes, and an annotation tells a provisioner that it has to create one
 
 from typing import Any
 
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.controlplane.controllers.storage import volume_claims
@@ -20,7 +19,7 @@ from podling.controlplane.controllers.storage.volume_claims import (
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, Result
-from podling.kube.objects import meta, volumes
+from podling.kube.objects import meta, pod_state, volumes
 from podling.kube.objects.meta import Object
 
 UNBOUND_INDEX = "controllers/unbound-claims"

@@ -39,15 +39,8 @@ class Roster:
         me = members.get(self._member_id) or self._first.members.get(self._member_id)
         return me is not None and me.learner
 
-    def subscribe(self, callback: OnMembership) -> Callable[[], None]:
-        """Returns the way to end it."""
+    def subscribe(self, callback: OnMembership) -> None:
         self._subscribers.append(callback)
-
-        def unsubscribe() -> None:
-            if callback in self._subscribers:
-                self._subscribers.remove(callback)
-
-        return unsubscribe
 
     def begin(self, configuration: Configuration) -> None:
         """A start found this configuration committed."""

@@ -71,6 +71,9 @@ class GrpcTransportConfig:
     """Where to listen, if not at this member's peer URLs."""
     wire_version: int = wire.VERSION
     """The newest version of messages to speak; an older one is for tests of upgrades."""
+    failures_before_warning: int = 7
+    """Consecutive failed connection attempts (about two seconds) before a warning is logged.
+    Until then the peer may be starting, or stopping together with this member."""
 
 
 class _Link(NamedTuple):
@@ -210,7 +213,14 @@ class GrpcTransport:
         events = LinkEvents(self._opened, self._lost, self._report_removed)
         for peer in sorted(wanted.keys() - self._links.keys()):
             member = wanted[peer]
-            link = PeerLink(peer, member, self.caller_check, events, self._rng)
+            link = PeerLink(
+                peer,
+                member,
+                self.caller_check,
+                events,
+                self._rng,
+                self._config.failures_before_warning,
+            )
             task = self._tasks.spawn(link.run(), name=f"to-{member.name or f'{peer:x}'}")
             self._links[peer] = _Link(link, task)
 

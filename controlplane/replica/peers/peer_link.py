@@ -35,9 +35,6 @@ BATCH_BYTES = 2 * 1024 * 1024
 """Entries in one batch, unless a single message has more."""
 CONNECT_TIMEOUT = 2.0
 """Seconds until an attempt is given up."""
-FAILURES_BEFORE_WARNING = 7
-"""Attempts in a row, in about two seconds, after which a peer is complained about: before, it may
-be starting, or be stopped together with this one."""
 MAX_WARNINGS = 5
 """About one peer until it is reached again."""
 
@@ -63,7 +60,9 @@ class PeerLink:
         caller_check: CallerCheck,
         events: LinkEvents,
         rng: random.Random,
+        failures_before_warning: int,
     ) -> None:
+        self._failures_before_warning = failures_before_warning
         self._peer = peer
         self._member = member
         self._caller_check = caller_check
@@ -209,7 +208,7 @@ class PeerLink:
         self._failures += 1
         if self.open:
             log.info("lost %s at %s: %s", self._name, self._address, reason)
-        elif self._failures >= FAILURES_BEFORE_WARNING:
+        elif self._failures >= self._failures_before_warning:
             self._warn_once(reason)
         self.open = False
         self._queue.clear()

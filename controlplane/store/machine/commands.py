@@ -11,7 +11,7 @@
     REVOKE    = id:i64
     RENEW     = id:i64
     UPGRADE   = cluster_version:i64
-    later     = as `later_commands` describes      since version 2
+    later     = as `flat_commands` describes      since version 2
 
     compare   = target:u8 result:u8 key:bytes range_end:bytes operand
     operand   = bytes if the target is VALUE, else i64
@@ -33,10 +33,10 @@ To add one: raise VERSION, and let `since` say which commands need it.
 
 import struct
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
-from podling.controlplane.store.machine import later_commands
-from podling.controlplane.store.machine.later_commands import OnBehalf
+from podling.controlplane.store.auth_requests import Identity
+from podling.controlplane.store.machine import flat_commands
 from podling.controlplane.store.requests import (
     ClusterVersionRequest,
     CompactionRequest,
@@ -59,6 +59,14 @@ VERSION = 2
 """The newest that this program understands; it goes on understanding all before."""
 FIRST_VERSION = 1
 
+
+class OnBehalf(NamedTuple):
+    """A command and its requesting user."""
+
+    who: Identity
+    command: "Command"
+
+
 #: What can be replicated.
 Command = (
     PutRequest
@@ -69,7 +77,7 @@ Command = (
     | LeaseRevokeRequest
     | LeaseKeepAliveRequest
     | ClusterVersionRequest
-    | later_commands.Simple
+    | flat_commands.Simple
     | OnBehalf
 )
 
@@ -85,7 +93,7 @@ _KIND_AND_NUMBER = struct.Struct(">Bq")
 _NUMBER = struct.Struct(">q")
 _GRANT = struct.Struct(">Bqq")
 _TXN_KIND = bytes([TXN])
-_SINCE_2 = frozenset((OnBehalf, *later_commands.KINDS))
+_SINCE_2 = frozenset((OnBehalf, *flat_commands.KINDS))
 
 # By number; indexing is several times as fast as calling the enumeration.
 _TARGETS, _RESULTS = tuple(CompareTarget), tuple(CompareResult)
@@ -143,12 +151,12 @@ def _write(parts: list[bytes], request: Command | Operation) -> None:
     elif isinstance(request, RangeRequest):
         _write_range(parts, request)
     elif isinstance(request, OnBehalf):
-        parts += (bytes([ON_BEHALF]), later_commands.encode_identity(request.who))
+        parts += (bytes([ON_BEHALF]), flat_commands.encode_identity(request.who))
         _write(parts, request.command)
     elif isinstance(request, LeaseGrantRequest):
         parts.append(_GRANT.pack(GRANT, request.id, request.ttl))
-    elif isinstance(request, later_commands.Simple):
-        parts.append(later_commands.encode(request))
+    elif isinstance(request, flat_commands.Simple):
+        parts.append(flat_commands.encode(request))
     else:
         _write_number(parts, request)
 
@@ -309,7 +317,7 @@ def _read_upgrade(data: bytes, at: int) -> tuple[ClusterVersionRequest, int]:
 
 
 def _read_on_behalf(data: bytes, at: int) -> tuple[OnBehalf, int]:
-    who, at = later_commands.decode_identity(data, at + 1)
+    who, at = flat_commands.decode_identity(data, at + 1)
     if data[at] == ON_BEHALF:
         raise CommandError("on behalf of two users")
     command, at = _read(data, at)
@@ -337,5 +345,5 @@ _READERS: dict[int, Callable[[bytes, int], tuple[Any, int]]] = {
     RENEW: _read_renew,
     UPGRADE: _read_upgrade,
     ON_BEHALF: _read_on_behalf,
-    **dict.fromkeys(later_commands.KINDS.values(), later_commands.decode),
+    **dict.fromkeys(flat_commands.KINDS.values(), flat_commands.decode),
 }

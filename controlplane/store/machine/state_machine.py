@@ -22,8 +22,7 @@ from podling.controlplane.store.machine.alarms import Alarms
 from podling.controlplane.store.machine.auth import authorization, tokens
 from podling.controlplane.store.machine.auth.auth_store import AuthStore
 from podling.controlplane.store.machine.auth.tokens import Tokens
-from podling.controlplane.store.machine.commands import CommandError
-from podling.controlplane.store.machine.later_commands import OnBehalf
+from podling.controlplane.store.machine.commands import CommandError, OnBehalf
 from podling.controlplane.store.machine.leases import Leases
 from podling.controlplane.store.machine.mvcc import Mvcc
 from podling.controlplane.store.machine.watchers import Watchers

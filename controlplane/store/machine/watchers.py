@@ -144,10 +144,6 @@ class Watchers:
             return None
         return self._catch_up(watcher)
 
-    def has_more(self, watcher: Watcher) -> bool:
-        """Whether `take` has something to say."""
-        return bool(watcher.pending) or not watcher.synced
-
     def rewind(self, revision: int) -> None:
         """The store is about to be replaced by a later state of itself; it is at `revision` now.
 

@@ -9,8 +9,7 @@ from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.replica.members import membership
 from podling.controlplane.replica.proposals import UnknownEnvelope, command_of
 from podling.controlplane.store.machine import commands
-from podling.controlplane.store.machine.commands import Command, CommandError
-from podling.controlplane.store.machine.later_commands import OnBehalf
+from podling.controlplane.store.machine.commands import Command, CommandError, OnBehalf
 from podling.controlplane.store.requests import (
     CompareResult,
     CompareTarget,

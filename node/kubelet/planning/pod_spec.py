@@ -6,7 +6,6 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import restart_policy
 
-TERMINAL = ("Succeeded", "Failed")
 """The terminal phases of a pod."""
 API_ACCESS = "kube-api-access-"
 """Begins the name of the volume with the pod's token, which the API server adds."""
@@ -150,11 +149,6 @@ def has_post_start_hook(pod: Object, name: str) -> bool:
 
 def uses_host_network(pod: Object) -> bool:
     return bool(pod.get("spec", {}).get("hostNetwork"))
-
-
-def is_terminal(pod: Object) -> bool:
-    """Whether the pod's phase in the API is terminal."""
-    return pod.get("status", {}).get("phase") in TERMINAL
 
 
 def port_number(spec: Object, port: int | str) -> int:

@@ -12,7 +12,7 @@ Only what the kubelet owns is in the result: `qosClass` and other parties' condi
 
 from collections.abc import Iterator, Sequence
 
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
 from podling.node.isolation_levels import LEVELS, PROCESS
@@ -41,7 +41,7 @@ def compute(
     """The status to report; `previous` is the last one reported (or the API's), for its times."""
     if view.rejection is not None:
         return _rejected(view.rejection, previous, now) | _observed(view.pod)
-    if previous.get("phase") in pod_spec.TERMINAL and not previous.get("containerStatuses"):
+    if previous.get("phase") in pod_state.FINISHED and not previous.get("containerStatuses"):
         return previous  # It was over before any of its containers was begun.
     lists = container_states.statuses(view, plan, runtime_name)
     main, init = lists.get("containerStatuses", []), lists.get("initContainerStatuses", [])
@@ -106,7 +106,7 @@ def _addresses(status: Object, single: str, plural: str, addresses: Sequence[str
 
 
 def _phase(view: PodView, plan: PodPlan, main: list[Object], init: list[Object]) -> str:
-    if pod_spec.is_terminal(view.pod):
+    if pod_state.is_finished(view.pod):
         return str(view.pod["status"]["phase"])
     if view.stop_reason is StopReason.DEADLINE:
         return "Failed"

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import container_hash, pod_spec, restart_policy, static_pod
 from podling.node.kubelet.planning.admission import Rejection
@@ -116,7 +116,7 @@ class PodView:
             return StopReason.DELETED
         if self.rejection is not None:
             return StopReason.REJECTED
-        if pod_spec.is_terminal(self.pod):
+        if pod_state.is_finished(self.pod):
             return StopReason.TERMINAL
         if self.eviction is not None:
             return StopReason.EVICTED

@@ -20,7 +20,7 @@ from typing import Any
 
 from podling.aiokit.earliest_timer import EarliestTimer
 from podling.aiokit.tasks import TaskSet
-from podling.kube.objects import meta, timestamps
+from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
@@ -141,7 +141,7 @@ class PodWorker:
 
     def evict(self, eviction: Eviction) -> None:
         """Terminate the pod and report it as Failed, unless it has finished by itself."""
-        if self._eviction is None and self._reported.get("phase") not in pod_spec.TERMINAL:
+        if self._eviction is None and self._reported.get("phase") not in pod_state.FINISHED:
             self._eviction = eviction
             self.poke()
 
@@ -281,7 +281,7 @@ class PodWorker:
             now=self._tools.clock(),
         )
         before, self._reported = self._reported, status
-        if status["phase"] in pod_spec.TERMINAL:
+        if status["phase"] in pod_state.FINISHED:
             # Before the scheduler sees it and assigns its resources to another pod.
             self._tools.admissions.release(self.uid)
         finished = plan.finished and view.stop_reason is StopReason.DELETED

@@ -18,7 +18,7 @@ that opens some of the paths (`token_access`). Any certificate of the cluster's 
 import ssl
 from collections.abc import Callable, Set
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -26,6 +26,7 @@ import orjson
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
 
+from podling.aiokit.anonymous_peers import AnonymousLimits
 from podling.aiokit.web_server import WebServer
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
@@ -57,6 +58,7 @@ class NodeApiConfig:
     """0: any free port."""
     revoked_groups: Set[str] = frozenset()
     """Client certificates with one of these groups are refused; the set may grow."""
+    anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
 
 
 class NodeApi:
@@ -84,7 +86,7 @@ class NodeApi:
             "kubelet_desired_pods", "Pods bound to this node.", ("static",), registry=self._registry
         )
         desired.labels("").set_function(lambda: len(pods()))
-        self._server = WebServer(self._runner())
+        self._server = WebServer(self._runner(), config.anonymous)
         self.port = config.port
         """The port it listens on, once started."""
 

@@ -11,11 +11,10 @@ from random import Random
 
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
-from podling.controlplane.controllers import pod_state
 from podling.controlplane.controllers.batch import job_tally
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
-from podling.kube.objects import meta
+from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.hollow import HOLLOW_PARTS

@@ -3,10 +3,9 @@
 import orjson
 
 from podling.aiokit.clock import WallClock
-from podling.controlplane.controllers import pod_state
 from podling.kube import kinds
 from podling.kube.client.transport import HttpRequest, HttpResponse, Transport
-from podling.kube.objects import label_selectors, meta, timestamps
+from podling.kube.objects import label_selectors, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.simulate.api_link import ApiLink
 from podling.simulate.cluster.state import State

@@ -5,11 +5,10 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from podling.controlplane.controllers import pod_state
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind
-from podling.kube.objects import conditions, meta
+from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.errors import TooManyRequests
 from podling.kube.objects.meta import Object
 from podling.simulate.cluster.machines import Machines

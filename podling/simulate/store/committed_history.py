@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, Protocol
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.key_values import Event, KeyValue
 from podling.controlplane.store.machine import commands, hashing
-from podling.controlplane.store.machine.later_commands import OnBehalf
+from podling.controlplane.store.machine.commands import OnBehalf
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.simulate.traces import Trace
 

@@ -171,10 +171,9 @@ async def test_a_list_in_protobuf_is_one_piece_and_as_heavy_as_all_its_objects(a
     assert api.core.heavy.done == before + 1
 
 
-async def test_long_work_in_the_loop_takes_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_long_work_in_the_loop_takes_turns() -> None:
     """With turns of no length, each step is one: no two of them are in the same pass."""
-    monkeypatch.setattr("podling.controlplane.apiserver.heavy_work.TURN", 0.0)
-    heavy = HeavyWork()
+    heavy = HeavyWork(turn_seconds=0.0)
     passes = 0
     steps: list[int] = []
 

@@ -7,7 +7,7 @@ from podling.controlplane.raft.messages import AppendResponse, Message, VoteResp
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.rawnode import RawNode
 from podling.controlplane.raft.state import Role
-from podling.controlplane.raft.storage import first_start
+from tests.controlplane.raft.first_start import first_start
 
 
 def voters(*members: int, learners: set[int] | None = None, context: bytes = b"") -> Configuration:

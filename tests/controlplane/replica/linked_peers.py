@@ -50,6 +50,8 @@ class Peers:
         )
         return GrpcTransport(transport, random.Random(config.member_id))
 
-    def make(self, number: int, tls: PeerTls | None, cluster: int = 0xC1) -> GrpcTransport:
-        config = GrpcTransportConfig(cluster, number, self.members, tls)
+    def make(
+        self, number: int, tls: PeerTls | None, cluster: int = 0xC1, **options: int
+    ) -> GrpcTransport:
+        config = GrpcTransportConfig(cluster, number, self.members, tls, **options)
         return GrpcTransport(config, random.Random(number))

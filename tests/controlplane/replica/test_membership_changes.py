@@ -348,21 +348,6 @@ async def test_publishing_what_is_known_changes_nothing(tmp_path: Path) -> None:
         assert membership.version == 0
 
 
-async def test_subscribers_are_notified_of_every_change(tmp_path: Path) -> None:
-    async with changing_group(tmp_path) as (group, _):
-        follower = (await group.followers())[0]
-        reported: list[Membership] = []
-        unsubscribe = follower.subscribe_membership(reported.append)
-        leader = await group.leader()
-        await leader.update_member(1, ("http://elsewhere",))
-        await until(lambda: reported, "notified")
-        unsubscribe()
-        await leader.update_member(1, ("http://1",))
-        await until(lambda: follower.membership.version == 2, "changed again")
-
-        assert [each.members[1].peer_urls for each in reported] == [("http://elsewhere",)]
-
-
 async def test_members_survive_a_restart_of_every_member(tmp_path: Path) -> None:
     async with changing_group(tmp_path, **SMALL_LOG) as (group, _):
         await group.join(4)

@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from podling.controlplane.replica.peers import peer_link
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport
 from tests.controlplane.replica.contract_transport import Recorder
 from tests.controlplane.replica.linked_peers import Peers
@@ -46,12 +45,9 @@ async def test_a_peer_that_starts_later_and_stops_again_is_no_reason_to_worry(
 
 
 async def test_a_peer_that_stays_away_is_complained_about_once(
-    transports: tuple[GrpcTransport, GrpcTransport],
-    said: pytest.LogCaptureFixture,
-    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path, said: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(peer_link, "FAILURES_BEFORE_WARNING", 2)
-    one, _ = transports
+    one = Peers.create(tmp_path, size=2).make(1, None, failures_before_warning=2)
     recorder = Recorder()
     await one.start(recorder)
     await until(lambda: len(recorder.lost) > 4, "more attempts than that")

@@ -1,9 +1,7 @@
 from collections import Counter
+from dataclasses import replace
 from random import Random
 
-import pytest
-
-from podling.controlplane.scheduler import profiles
 from podling.controlplane.scheduler.decide import Placement, Unschedulable
 from podling.controlplane.scheduler.decide import decide as decide_by
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
@@ -85,11 +83,10 @@ def test_equal_nodes_are_chosen_by_the_rng() -> None:
     assert decide(a_pod(), nodes, Random(9)) == decide(a_pod(), nodes, Random(9))
 
 
-def test_in_a_large_cluster_not_every_node_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(profiles, "MIN_FEASIBLE_NODES", 5)
+def test_in_a_large_cluster_not_every_node_is_asked() -> None:
     nodes = on(*(a_node(f"n{number}") for number in range(50)))
-    rng = Random(2)
-    verdicts = [decide(a_pod(), nodes, rng) for _ in range(50)]
+    rng, profile = Random(2), replace(a_profile(), min_feasible_nodes=5)
+    verdicts = [decide_by(a_pod(), nodes, profile, rng) for _ in range(50)]
     assert {verdict.feasible for verdict in verdicts if isinstance(verdict, Placement)} == {5}
     assert len(set(verdicts)) > 20
 

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 import bcrypt
 import pytest
 
-from podling.controlplane.store import errors, passwords
+from podling.controlplane.store import errors
 from podling.controlplane.store.passwords import BcryptPasswords
 
 
 @pytest.fixture
 def cheap() -> Iterator[BcryptPasswords]:
-    hashed = BcryptPasswords(4)
+    hashed = BcryptPasswords(4, max_waiting=3)
     yield hashed
     hashed.close()
 
@@ -49,10 +49,7 @@ async def test_a_password_that_would_be_cut_is_refused(cheap: BcryptPasswords) -
             await cheap.hash(password)
 
 
-async def test_the_queue_is_bounded(
-    cheap: BcryptPasswords, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(passwords, "MAX_WAITING", 3)
+async def test_the_queue_is_bounded(cheap: BcryptPasswords) -> None:
     outcomes = await asyncio.gather(
         *(cheap.hash("secret") for _ in range(5)), return_exceptions=True
     )

@@ -13,13 +13,14 @@ import pytest
 
 from podling.controlplane.raft.messages import Entry, EntryKind, HardState, SnapshotMeta
 from podling.controlplane.raft.quorum import Configuration
-from podling.controlplane.raft.storage import StoredState, first_start
+from podling.controlplane.raft.storage import StoredState
 from podling.controlplane.wal import snapshot_file
 from podling.controlplane.wal.data_dir import DataDir
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.segments import Identity
 from podling.controlplane.wal.snapshot_file import SnapshotPart
 from podling.simulate.store.disk import MemoryDisk, PowerLost
+from tests.controlplane.raft.first_start import first_start
 
 ME = Identity(0xC1, 0xA)
 PATH = Path("/member")

@@ -6,13 +6,13 @@ import pytest
 
 from podling.controlplane.raft.messages import Entry, EntryKind, HardState, SnapshotMeta
 from podling.controlplane.raft.quorum import Configuration
-from podling.controlplane.raft.storage import first_start
 from podling.controlplane.wal import snapshot_file
 from podling.controlplane.wal.data_dir import RESTORED_INDEX, DataDir, Recovered, needs_log
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import Damaged, DataDirectoryError
 from podling.controlplane.wal.segments import Identity
 from podling.controlplane.wal.snapshot_file import SnapshotPart
+from tests.controlplane.raft.first_start import first_start
 
 ME = Identity(0xC1, 0xA)
 DISK = OsDisk()

@@ -140,9 +140,6 @@ def test_replicas_that_cannot_be_scaled_are_errors() -> None:
         subresources.scale_of({"spec": "x"}, _PATHS)
 
 
-def test_selectable_fields_are_paths_and_texts() -> None:
+def test_selectable_fields_are_paths() -> None:
     fields = subresources.selectable_fields([{"jsonPath": ".spec.color"}])
     assert fields == {"spec.color": ("spec", "color")}
-    assert [subresources.selectable_text(value) for value in (None, True, 3, "a")] == [
-        "", "true", "3", "a",
-    ]  # fmt: skip

@@ -1,5 +1,3 @@
-import pytest
-
 from podling.kube.patches import manager_entries
 from podling.kube.patches.manager_entries import ANCIENT, UPDATE, UPDATERS_MAX, Writer
 
@@ -21,19 +19,3 @@ def test_joined_entries_stay_one_entry_for_each_version() -> None:
 def test_those_who_apply_are_not_joined() -> None:
     entries = [Writer(f"a{n}", "Apply", "v1").entry({"f:a": {}}, TIME) for n in range(20)]
     assert manager_entries.capped(entries) == entries
-
-
-@pytest.mark.parametrize(
-    ("field_manager", "user_agent", "name"),
-    [
-        ("me", "kubectl/v1.37.0 (linux/amd64)", "me"),
-        ("", "kubectl/v1.37.0 (linux/amd64)", "kubectl"),
-        ("", "my\x07 agent", "my agent"),
-        ("", "a" + "é" * 100, "a" + "é" * 63),
-        ("", "", ""),
-    ],
-)
-def test_a_manager_without_a_name_is_known_by_its_user_agent(
-    field_manager: str, user_agent: str, name: str
-) -> None:
-    assert manager_entries.manager_name(field_manager, user_agent) == name

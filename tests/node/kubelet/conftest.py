@@ -20,8 +20,16 @@ async def idle_node(certificates: Certificates) -> AsyncIterator[Node]:
 
 
 @pytest.fixture
-async def ready_node(certificates: Certificates) -> AsyncIterator[Node]:
+def kubelet_changes() -> dict[str, object]:
+    """Fields of `KubeletConfig` for `ready_node`; a test overrides them by parametrizing."""
+    return {}
+
+
+@pytest.fixture
+async def ready_node(
+    certificates: Certificates, kubelet_changes: dict[str, object]
+) -> AsyncIterator[Node]:
     """Its kubelet works on pods."""
-    async with node(certificates) as made:
+    async with node(certificates, **kubelet_changes) as made:
         await made.ready()
         yield made

@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 
-from podling.aiokit import anonymous_peers
+from podling.aiokit.anonymous_peers import AnonymousLimits
 from podling.proxy.services.health_checks import HealthChecks
 from podling.proxy.services.routing_table import HealthCheck
 from tests.ports import free_ports
@@ -13,9 +13,9 @@ from tests.ports import free_ports
 HOST = "127.0.0.1"
 
 
-async def test_silent_peers_make_room_for_a_load_balancer(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(anonymous_peers, "CONNECTIONS_MAX", 1)
-    checks, port = HealthChecks(HOST, lambda *problem: pytest.fail(str(problem))), free_ports(1)[0]
+async def test_silent_peers_make_room_for_a_load_balancer() -> None:
+    limits, port = AnonymousLimits(connections_max=1), free_ports(1)[0]
+    checks = HealthChecks(HOST, lambda *problem: pytest.fail(str(problem)), limits)
     assert await checks.apply({port: HealthCheck("default/web", 1)})
     async with asyncio.timeout(20):
         silent, unused = await asyncio.open_connection(HOST, port)

@@ -10,8 +10,9 @@ from ipaddress import ip_network
 
 import pytest
 
-from podling.proxy.services.listeners import Listeners, OwnSockets
+from podling.proxy.services.listeners import Listeners
 from podling.proxy.services.routing_table import Endpoint, Frontend, Route, Table
+from tests.proxy.services.own_sockets import OwnSockets
 
 TIMEOUT = 15
 ADDRESS = "127.1.0.2"

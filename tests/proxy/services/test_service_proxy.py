@@ -10,11 +10,11 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.proxy.services.listeners import OwnSockets
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.simulate.api_server import MemoryApiServer
 from tests.proxy.objects import endpoint, endpoint_slice, service
+from tests.proxy.services.own_sockets import OwnSockets
 
 ADDRESS = "127.1.0.7"
 """No outgoing connection of this machine takes its ports, as it might those of 127.0.0.1."""

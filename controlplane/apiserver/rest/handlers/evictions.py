@@ -5,7 +5,6 @@ Source: the Kubernetes document "API-initiated Eviction", pkg/registry/core/pod/
 
 import contextlib
 from dataclasses import replace
-from typing import Final
 
 from podling.controlplane.apiserver.registry import deletion
 from podling.controlplane.apiserver.registry.call import Call
@@ -15,10 +14,17 @@ from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.rest.objects import ObjectRequest
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.kube import kinds
-from podling.kube.objects import conditions, disruption, errors, label_selectors, meta, timestamps
+from podling.kube.objects import (
+    conditions,
+    disruption,
+    errors,
+    label_selectors,
+    meta,
+    pod_state,
+    timestamps,
+)
 from podling.kube.objects.meta import Object
 
-ENDED: Final = ("Succeeded", "Failed")
 MAX_DISRUPTED = 2000
 """Evictions that the disruption controller has not confirmed yet."""
 ATTEMPTS = 20
@@ -48,10 +54,9 @@ class Evictions:
 
     async def _permit(self, pod: Object, call: Call) -> bool:
         """Spend what the eviction costs. False: the pod may go only as long as it is not ready."""
-        phase = (pod.get("status") or {}).get("phase")
-        if phase in ENDED or meta.is_deleting(pod):
+        if pod_state.is_finished(pod) or meta.is_deleting(pod):
             return True
-        if phase == "Pending":
+        if pod_state.phase(pod) == "Pending":
             return False
         budget = await self._budget(pod)
         if budget is None:
@@ -113,7 +118,7 @@ def _selects(budget: Object, pod: Object) -> bool:
 
 def _is_harmless(pod: Object, budget: Object) -> bool:
     """Whether a pod that is not ready can go without spending anything."""
-    if conditions.status_of(pod, "Ready") == conditions.TRUE:
+    if pod_state.is_ready(pod):
         return False
     status = budget.get("status") or {}
     healthy, wanted = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)

@@ -44,7 +44,8 @@ class KubeletClient:
 
     name = "kubelet-client"
 
-    def __init__(self, files: KubeletClientFiles | None) -> None:
+    def __init__(self, files: KubeletClientFiles | None, timeout: float = ANSWER_SECONDS) -> None:
+        self._timeout = timeout
         self._files = files
         self._session: aiohttp.ClientSession | None = None
         self._context: ssl.SSLContext | None = None
@@ -98,7 +99,7 @@ class KubeletClient:
         if self._session is None:
             raise OSError("the client of this server is not running")
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
+            async with asyncio.timeout(self._timeout):
                 response = await self._session.request(
                     method,
                     URL(target.url + path, encoded=True),
@@ -124,13 +125,13 @@ class KubeletClient:
         if self._session is None:
             raise OSError("the client of node agents is not running")
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
+            async with asyncio.timeout(self._timeout):
                 # A node could send us, with our certificate, to any path of the API.
                 response = await self._session.get(
                     self._url(address) + path, params=dict(query), allow_redirects=False
                 )
         except TimeoutError:
-            text = f"{address.host}:{address.port} did not answer within {ANSWER_SECONDS:g} s"
+            text = f"{address.host}:{address.port} did not answer within {self._timeout:g} s"
             raise OSError(text) from None
         except aiohttp.ClientError as error:
             raise OSError(str(error)) from error

@@ -23,7 +23,7 @@ from podling.controlplane.apiserver.strategies.pod.volume_validation import (
     validate_ephemeral_claim_names,
 )
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
-from podling.kube.objects import conditions
+from podling.kube.objects import conditions, pod_state
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_defaults import (
@@ -32,8 +32,6 @@ from podling.kube.objects.pod_defaults import (
     merge_label_keys,
 )
 from podling.kube.objects.qos import qos_class
-
-FINISHED = frozenset({"Succeeded", "Failed"})
 
 
 def _bare(spec: Object, path: str) -> list[FieldError]:
@@ -111,7 +109,7 @@ class PodStrategy(BaseStrategy):
 
     def graceful_deletion(self, obj: Object, options: Mapping[str, Any]) -> int:
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
-        if not spec.get("nodeName") or status.get("phase") in FINISHED:
+        if not spec.get("nodeName") or status.get("phase") in pod_state.FINISHED:
             return 0  # no kubelet has to stop it, or it has stopped
         period = options.get("gracePeriodSeconds")
         if period is None:

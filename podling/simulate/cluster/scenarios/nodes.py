@@ -2,11 +2,10 @@
 
 import asyncio
 
-from podling.controlplane.controllers import pod_state
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.kinds import DEPLOYMENT, JOB, NODE, POD
-from podling.kube.objects import disruption
+from podling.kube.objects import disruption, pod_state
 from podling.simulate.cluster.faults import LAG
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.scenarios.apps import rolled_out

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.aiokit import anonymous_peers
 from podling.aiokit.acceptor import PeerTimeouts
+from podling.aiokit.anonymous_peers import AnonymousLimits
 from podling.controlplane.apiserver.frontends.request_bodies import UNCOUNTED
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE
 from tests.controlplane.apiserver.server import HOST, Certificates, Server, running_server
@@ -140,10 +140,12 @@ async def test_a_silent_peer_is_cut_off(certificates: Certificates, tls: bool, s
     ids=["no credentials", "bad credentials"],
 )
 async def test_a_request_lifts_no_bounds_unless_it_is_authenticated(
-    certificates: Certificates, monkeypatch: pytest.MonkeyPatch, sent: bytes, status: int
+    certificates: Certificates, sent: bytes, status: int
 ) -> None:
-    monkeypatch.setattr(anonymous_peers, "CONNECTIONS_MAX", 2)
-    async with running_server(certificates) as server, contextlib.AsyncExitStack() as stack:
+    async with (
+        running_server(certificates, anonymous=AnonymousLimits(connections_max=2)) as server,
+        contextlib.AsyncExitStack() as stack,
+    ):
         admin = await stack.enter_async_context(peer(server, "admin"))
         admin.send(LIVEZ)
         assert (await admin.answer())[0] == 200
@@ -164,11 +166,11 @@ async def test_a_head_of_megabytes_is_not_kept(certificates: Certificates) -> No
         await client.cut_off()
 
 
-async def test_of_many_silent_peers_the_oldest_are_given_up(
-    certificates: Certificates, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(anonymous_peers, "CONNECTIONS_MAX", 2)
-    async with running_server(certificates) as server, contextlib.AsyncExitStack() as stack:
+async def test_of_many_silent_peers_the_oldest_are_given_up(certificates: Certificates) -> None:
+    async with (
+        running_server(certificates, anonymous=AnonymousLimits(connections_max=2)) as server,
+        contextlib.AsyncExitStack() as stack,
+    ):
         silent = [await stack.enter_async_context(peer(server, tls=False)) for _ in range(6)]
         living = await stack.enter_async_context(peer(server, "admin"))
         living.send(LIVEZ)

@@ -1,16 +1,24 @@
 """Lists: selectors, pages, revisions, forms."""
 
 import base64
+from dataclasses import replace
 
 import orjson
 import pytest
 
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.storage.interface import Unavailable
-from podling.controlplane.apiserver.watch_cache import object_lists
 from podling.kube.objects.meta import Object
 from podling.simulate.memory_storage import MemoryStorage
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod, running_api
+from tests.controlplane.apiserver.api import (
+    CONFIG,
+    CONFIG_MAPS,
+    PODS,
+    Api,
+    config_map,
+    pod,
+    running_api,
+)
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 PARTIAL = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
@@ -197,16 +205,17 @@ async def test_the_past_is_listed_exactly(api: Api) -> None:
     assert (expired.status, expired.json["reason"]) == (410, "Expired")
 
 
-async def test_a_revision_that_has_not_happened_is_too_large(
-    api: Api, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(object_lists, "CATCH_UP_SECONDS", 0.05)
-    for url in (f"{CONFIG_MAPS}?resourceVersion=99999", f"{CONFIG_MAPS}/a?resourceVersion=99999"):
-        reply = await api.get(url)
-        assert (reply.status, reply.json["reason"]) == (504, "Timeout")
-        assert "Too large resource version" in reply.json["message"]
-        assert reply.json["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
-        assert reply.headers["Retry-After"] == "1"
+async def test_a_revision_that_has_not_happened_is_too_large() -> None:
+    async with running_api(config=replace(CONFIG, catch_up_seconds=0.05)) as api:
+        for url in (
+            f"{CONFIG_MAPS}?resourceVersion=99999",
+            f"{CONFIG_MAPS}/a?resourceVersion=99999",
+        ):
+            reply = await api.get(url)
+            assert (reply.status, reply.json["reason"]) == (504, "Timeout")
+            assert "Too large resource version" in reply.json["message"]
+            assert reply.json["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
+            assert reply.headers["Retry-After"] == "1"
 
 
 async def test_any_state_will_do_while_the_store_is_away(api: Api) -> None:

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from podling.controlplane.replica.members.membership import Member
-from podling.controlplane.replica.peers import peer_link
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig
 from podling.controlplane.replica.transport import TransportError
 from tests.controlplane.replica.contract_transport import Recorder, TransportContract, append
@@ -24,7 +23,7 @@ def peers(tmp_path: Path) -> Peers:
 
 @pytest.fixture
 async def one(peers: Peers) -> AsyncIterator[GrpcTransport]:
-    transport = peers.make(1, peers.issue("replica-1"))
+    transport = peers.make(1, peers.issue("replica-1"), failures_before_warning=1)
     yield transport
     await transport.stop()
 
@@ -52,12 +51,6 @@ class TestPlainGrpcTransport(TransportContract):
         transport = peers.make(2, None)
         yield transport
         await transport.stop()
-
-
-@pytest.fixture
-def worried(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A peer that cannot be reached is complained about at once."""
-    monkeypatch.setattr(peer_link, "FAILURES_BEFORE_WARNING", 1)
 
 
 class TestGrpcTransportWithTlsOnOneSide(TransportContract):
@@ -115,19 +108,21 @@ async def test_a_certificate_of_another_name_is_refused(
     )
 
 
-@pytest.mark.usefixtures("worried")
 async def test_a_certificate_of_another_authority_is_refused(
     peers: Peers, two: GrpcTransport, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     stranger = Peers.create(tmp_path / "other", size=2).issue("replica-1")
-    await refusal(peers.make(1, stranger), two, caplog, "no way to replica-2")
+    await refusal(
+        peers.make(1, stranger, failures_before_warning=1), two, caplog, "no way to replica-2"
+    )
 
 
-@pytest.mark.usefixtures("worried")
 async def test_a_caller_without_a_certificate_is_refused(
     peers: Peers, two: GrpcTransport, caplog: pytest.LogCaptureFixture
 ) -> None:
-    await refusal(peers.make(1, None), two, caplog, "no way to replica-2")
+    await refusal(
+        peers.make(1, None, failures_before_warning=1), two, caplog, "no way to replica-2"
+    )
 
 
 async def test_another_cluster_is_refused(
@@ -146,7 +141,6 @@ async def test_a_caller_that_looks_for_another_member_is_refused(
     await refusal(impostor, two, caplog, "the caller looks for member 3, and this is 2")
 
 
-@pytest.mark.usefixtures("worried")
 async def test_a_server_of_another_name_is_not_talked_to(
     peers: Peers, one: GrpcTransport, caplog: pytest.LogCaptureFixture
 ) -> None:

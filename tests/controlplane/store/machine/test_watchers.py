@@ -26,7 +26,7 @@ def write(store: Mvcc, watchers: Watchers, keys: list[bytes]) -> None:
 
 def take_all(watchers: Watchers, watcher: Watcher) -> list[Batch]:
     batches = []
-    while watchers.has_more(watcher):
+    while watcher.pending or not watcher.synced:
         batch = watchers.take(watcher)
         assert batch is not None
         batches.append(batch)

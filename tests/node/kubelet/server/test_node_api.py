@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 import aiohttp
 import pytest
 
-from podling.aiokit import anonymous_peers
+from podling.aiokit.anonymous_peers import AnonymousLimits
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.certificates import Certificates, Pair
 from tests.node.kubelet.node_harness import DEADLINE, Node, state_of
@@ -99,10 +99,10 @@ async def test_nobody_comes_in_without_a_certificate_or_a_token(ready_node: Node
             assert (await asker.get(path))[0] == 401
 
 
+@pytest.mark.parametrize("kubelet_changes", [{"anonymous": AnonymousLimits(connections_max=2)}])
 async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
-    talking_pod: Node, asker: Asker, monkeypatch: pytest.MonkeyPatch
+    talking_pod: Node, asker: Asker
 ) -> None:
-    monkeypatch.setattr(anonymous_peers, "CONNECTIONS_MAX", 2)
     async with asyncio.timeout(DEADLINE), contextlib.AsyncExitStack() as stack:
         path = "/containerLogs/default/web/app?follow=true&tailLines=1"
         log = await stack.enter_async_context(asker.stream(path))

@@ -4,15 +4,11 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from podling.controlplane.apiserver.rest.handlers import node_client
 from podling.controlplane.apiserver.rest.handlers.logs import NodeAddress
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 
 
-async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_up(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(node_client, "ANSWER_SECONDS", 0.05)
+async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_up() -> None:
     gone = asyncio.Event()
 
     async def silent(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -20,7 +16,7 @@ async def test_a_node_agent_that_takes_the_connection_and_says_nothing_is_given_
         writer.close()
         gone.set()
 
-    logs = KubeletClient(None)
+    logs = KubeletClient(None, timeout=0.05)
     await logs.start()
     try:
         async with await asyncio.start_server(silent, "127.0.0.1", 0) as server:

@@ -10,15 +10,12 @@ An i72 has room for both kinds of numbers in etcd's messages, u64 and i64.
 ON_BEHALF identifies the caller, and is proposed only while authentication is enabled.
 """
 
-from typing import TYPE_CHECKING, Any, NamedTuple, get_type_hints
+from typing import Any, get_type_hints
 
 from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.machine import fields
 from podling.controlplane.store.requests import AlarmRequest, HashCheckRequest, LeaseExpireRequest
-
-if TYPE_CHECKING:
-    from podling.controlplane.store.machine.commands import Command
 
 #: Commands without parts of their own.
 Simple = (
@@ -50,13 +47,6 @@ KINDS: dict[type, int] = {
 
 _TYPES = {kind: request for request, kind in KINDS.items()}
 _FIELDS = {request: tuple(get_type_hints(request).values()) for request in KINDS}
-
-
-class OnBehalf(NamedTuple):
-    """A command and its requesting user."""
-
-    who: Identity
-    command: "Command"
 
 
 def encode(request: Any) -> bytes:

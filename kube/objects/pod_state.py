@@ -1,4 +1,4 @@
-"""Predicates on pods that controllers share. Pure."""
+"""Predicates on the state of a pod, such as whether it is finished or ready. Pure."""
 
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object

@@ -1,0 +1,25 @@
+"""Sockets for a service proxy that runs alone."""
+
+import socket
+
+from podling.aiokit import addresses
+from podling.aiokit.relay.destinations import PortMap
+from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
+from podling.proxy.services.routing_table import Frontend
+
+
+class OwnSockets:
+    """`ProxySockets` of a proxy that shares nothing."""
+
+    def __init__(self) -> None:
+        self.affinities = Affinities(memoryview(bytearray(AFFINITY_BYTES)))
+        self.ports: PortMap = {}
+
+    async def listen(self, frontend: Frontend) -> socket.socket:
+        return addresses.listen(*frontend)
+
+    async def release(self, frontend: Frontend) -> None:
+        """Closing the socket was all there is to do."""
+
+    def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        return addresses.local_source_socket(kind, client, endpoint)
