@@ -1,22 +1,23 @@
-"""The Kubernetes API server: one core of plain functions, with frontends around it.
+"""The Kubernetes API server: a core without sockets, and the frontends that serve it.
 
-The life of a request, and the folders it passes:
+A request passes through these packages:
 
-    rest, cluster_grpc    a handler identifies the caller, bounds what is in flight, dispatches
-    access                authentication and authorization: pure; `access_control` keeps what it
-                          decides by up to date
-    request               what a request contains: pure
-    registry              the one pipeline of writes: default, admit, prepare, validate,
-                          compare-and-swap
-    strategies            what each kind adds to the pipeline: defaults, rules, warnings
-    service_claims        addresses and node ports, taken before a Service is stored
-    storage               the interface to the store, and etcd behind it
-    watch_cache           one watch of the store keeps all objects in memory as bytes; lists and
-                          watches are answered from there
-    tables, documents     how kinds are printed; what the server says about itself
-    heavy_work            a thread and time slices, so that no request blocks the others
+    frontends       receive it over HTTPS, over gRPC, or from the same process
+    authentication  identifies the user
+    request         parses the route, the options and the body
+    authorization   decides whether the user may make the request
+    rest            dispatches it to a verb or subresource handler, and renders the response
+    registry        runs a write: default, admit, prepare, validate, compare-and-swap
+    admission       holds the plugins that may change or reject the request
+    strategies      hold the defaults, validation and warnings of each kind
+    allocators      allocate cluster IPs and node ports before a Service is stored
+    storage         is the interface to the store, with an etcd implementation
+    watch_cache     keeps all objects in memory, and serves lists and watches
 
-`api_core` puts all of it together without sockets, `api_server` adds them. What may live here
-serves the API; what clients of the API share belongs into `podling.kube`. It never imports the
-store, the scheduler or the controllers.
+`resources` records the served kinds, `custom_resources` adds those of CRDs, and `discovery` and
+`tables` describe and print them. `bootstrap` creates the system objects, and `server_leases`
+publishes the server's endpoint. `heavy_work` keeps a large request from blocking the others.
+
+`api_core` assembles the parts, and `api_server` adds the sockets. Code that API clients share
+belongs in `podling.kube`. This package never imports the store, the scheduler or the controllers.
 """

@@ -1,8 +1,8 @@
-"""Access decided by what the watch cache knows, and by what the store knows before it is refused.
+"""Authorizes requests from the watch cache, and rechecks a denial against fresh data.
 
-The roles, bindings and pods that decisions rest on may have been written a moment ago through
-another server. So no request is denied on an old state: the cache catches up first. Allowing on an
-old state is as quick as upstream's informers.
+The roles, bindings and pods behind a decision may have been written a moment ago through another
+server. So the cache catches up with the store before a request is denied. A request may be allowed
+on stale data, as with upstream's informers.
 """
 
 from collections.abc import Awaitable, Callable
@@ -27,14 +27,14 @@ from podling.kube.objects import errors, meta
 T = TypeVar("T")
 
 PUBLIC = "system:public-info-viewer"
-"""Lets all users read health and version: also while the store cannot be read, and says why."""
+"""The role that lets all users read health and version, even while the store is unreadable."""
 
 
 class AccessControl:
-    """Node authoriser and RBAC, kept up to date by `follow`."""
+    """The Node and RBAC authorizers, kept up to date from the watch cache by `follow`."""
 
     def __init__(self, catch_up: Callable[[], Awaitable[None]]) -> None:
-        """`catch_up` waits until the default policy is there and the cache as new as the store."""
+        """`catch_up` waits until the default roles exist and the cache has reached the store."""
         self.catch_up = catch_up
         self._graph = NodeGraph()
         self.index = RbacIndex()
@@ -44,12 +44,15 @@ class AccessControl:
         )
 
     def follow(self, cache: WatchCache, catalogue: Catalogue) -> None:
-        """To be called before the cache starts."""
+        """Feed the authorizers from the watch cache. Call this before the cache starts."""
         for index, kinds in ((self.index, rbac.KINDS), (self._graph, node_graph.KINDS)):
             cache.add_index(index, [each for each in catalogue if each.kind.kind in kinds])
 
     async def settle(self, user: User, decide: Callable[[], T]) -> T:
-        """What `decide` returns for a request of `user`; what it raises, it raises twice."""
+        """Return the result of `decide`, retrying once on fresh data after Forbidden or NotFound.
+
+        There is no retry for anonymous users.
+        """
         try:
             return decide()
         except (errors.Forbidden, errors.NotFound):
@@ -60,12 +63,17 @@ class AccessControl:
         return decide()
 
     async def authorize(self, attributes: Attributes) -> None:
-        """Raises errors.Forbidden, or what keeps the cache from catching up."""
+        """Raise errors.Forbidden if the request is denied, or the error of a failed cache
+        refresh.
+        """
         if not self.authorizer.authorize(attributes).allowed:
             await self.settle(attributes.user, lambda: self._require(attributes))
 
     async def impersonate(self, wanted: User, request: Attributes) -> User:
-        """The user as whom a request is carried out. Raises like `authorize`."""
+        """Check that the caller may impersonate `wanted`, and return the resulting user.
+
+        Raises the same errors as `authorize`.
+        """
         return await self.settle(
             request.user, lambda: impersonation.impersonate(wanted, request, self.authorizer)
         )

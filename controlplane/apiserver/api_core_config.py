@@ -1,4 +1,4 @@
-"""What an API server is configured with, and what it is handed."""
+"""The configuration and the dependencies of `ApiCore`."""
 
 from dataclasses import dataclass, field
 from random import Random
@@ -25,11 +25,11 @@ from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCacheCon
 
 @dataclass(frozen=True, slots=True)
 class ApiCoreConfig:
-    """Everything that is chosen outside."""
+    """The settings of an API server, apart from those of its sockets."""
 
     podling_version: str
     service_range: str
-    """Of cluster addresses, such as `127.5.0.0/18`."""
+    """The CIDR of cluster IPs, such as `127.5.0.0/18`."""
     cluster_dns: str = field(default="", kw_only=True)
     """The address of the Service `kube-system/kube-dns`; empty: it is not created."""
     client_ca: str = field(default="", kw_only=True)
@@ -37,27 +37,30 @@ class ApiCoreConfig:
     advertised: Endpoint | None = None
     """The advertised endpoint, for the Service `kubernetes`; None: it is not advertised."""
     components: ReplicaComponents | None = None
-    """What is shown as pods in `kube-system`, besides."""
+    """The control-plane components to show as pods in `kube-system`."""
     authentication: AuthenticationConfig = field(default_factory=AuthenticationConfig)
     disabled_plugins: frozenset[str] = frozenset()
-    """Admission plug-ins that are left out (--disable-admission-plugins)."""
+    """Admission plugins that are turned off (--disable-admission-plugins)."""
     server_lease: LeaseTimings = field(default_factory=LeaseTimings)
     not_ready_toleration_seconds: int = 300
     unreachable_toleration_seconds: int = 300
-    """How long a pod stays on a node that is gone, unless it says otherwise (upstream:
-    --default-not-ready-toleration-seconds and its sibling)."""
+    """Seconds that a pod stays on a not-ready or unreachable node, unless it has a toleration
+    (--default-not-ready-toleration-seconds, --default-unreachable-toleration-seconds).
+    """
     event_ttl_seconds: int = 3600
-    """How long Events are kept (--event-ttl)."""
+    """Seconds that Events are kept (--event-ttl)."""
     bootstrap_seconds: float = 10.0
-    """Between two looks whether the system's own objects are there (upstream: 10 s for the Service
-    `kubernetes`, 60 s for the namespaces)."""
+    """Seconds between checks that the system objects exist (upstream: 10 for the Service
+    `kubernetes`, 60 for the namespaces).
+    """
     compaction_seconds: float = 300.0
-    """How much history is kept for lists and watches that go on; 0: all of it
-    (--etcd-compaction-interval)."""
+    """Seconds of history that are kept for paginated lists and resumed watches; 0 keeps all
+    (--etcd-compaction-interval).
+    """
     allow_loopback_endpoints: bool = True
-    """Pods may have addresses in 127.0.0.0/8."""
+    """Whether endpoints may have addresses in 127.0.0.0/8, where pods may live."""
     watch_buffer_bytes: int = 16 << 20
-    """What may wait for one watching client before it is cut off."""
+    """Bytes that may be buffered for one watch client before it is disconnected."""
     catch_up_seconds: float = 3.0
     """Seconds that a read waits for the watch cache to reach the requested resourceVersion."""
     values_max: int = 125_000
@@ -68,12 +71,12 @@ class ApiCoreConfig:
 
 
 class NodeClient(NodeLogs, NodeStreams, ProxyClient, Protocol):
-    """The clients and services that this server depends on."""
+    """The client for logs, streams and proxied requests to kubelets and pods."""
 
 
 @dataclass(frozen=True, slots=True)
 class ApiCoreDependencies:
-    """What is outside of the server and comes in through its constructor."""
+    """The outside services that `ApiCore` receives through its constructor."""
 
     clock: WallClock
     ids: IdSource
@@ -84,5 +87,5 @@ class ApiCoreDependencies:
     on_death: OnDeath
     """Called when a task dies that the server cannot run without."""
     store: StoreReports = field(default_factory=StoreReports)
-    """For /debug/state and /metrics."""
+    """Supplies the store's part of /debug/state and /metrics."""
     heavy: HeavyWork = field(default_factory=HeavyWork)

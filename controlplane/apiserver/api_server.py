@@ -1,4 +1,4 @@
-"""One API server: its core, its HTTPS server, its client of node agents."""
+"""A complete API server: the core, the HTTPS server and the kubelet client."""
 
 import asyncio
 import logging
@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ApiServerConfig:
-    """Everything that is chosen outside."""
+    """The settings of an API server."""
 
     core: ApiCoreConfig
     http: HttpServerConfig
@@ -35,7 +35,7 @@ class ApiServerConfig:
 
 @dataclass(frozen=True, slots=True)
 class ApiServerDependencies:
-    """What is outside of the process's components."""
+    """The outside services that `ApiServer` receives through its constructor."""
 
     clock: WallClock
     ids: IdSource
@@ -43,14 +43,14 @@ class ApiServerDependencies:
     metrics: CollectorRegistry
     on_death: OnDeath
     store: StoreReports = field(default_factory=StoreReports)
-    """For /debug/state and /metrics."""
+    """Supplies the store's part of /debug/state and /metrics."""
 
 
 class ApiServer:
-    """Component: listens when `start` returns; ready as soon as the store can be read and written.
+    """The API server component. It listens once started, and is ready once the store works.
 
-    `core` is there from the beginning, for other frontends of the same server:
-    `core.handler.handle` answers requests without a network.
+    `core` exists from construction on, for other frontends: `core.handler.handle` handles a request
+    without a network.
     """
 
     name = "apiserver"

@@ -27,7 +27,9 @@ log = logging.getLogger(__name__)
 
 
 class EventBatches:
-    """With a user bound, `create` fits the event recorder's `CreateAll`."""
+    """Writes Events in batches. With its user bound, `create` is an event recorder's
+    `CreateAll`.
+    """
 
     def __init__(
         self,

@@ -1,10 +1,10 @@
-"""What keeps long work from holding up the event loop: a thread for functions, turns for the rest.
+"""Keeps long work from blocking the event loop, with a worker thread and with time slices.
 
-A request costs some 10 us for each value in its objects: they are parsed, checked, given defaults,
-validated. So work is weighed by values before it begins. Light work is done inline; what is
-not goes to one thread, which shares the interpreter with the loop and never has it for longer than
-SWITCH_INTERVAL while the loop is waiting for it. The lightest that waits is next, so a client that
-sends many heavy requests waits behind all others, not the other way round.
+A request costs about 10 us for each JSON value in its objects, which are parsed, checked, defaulted
+and validated. So work is weighed by its number of values before it begins. Light work runs inline.
+Heavy work goes to one thread, which never holds the GIL for longer than SWITCH_INTERVAL while the
+loop waits for it. The lightest queued work runs next, so a client with many heavy requests waits
+behind the others.
 """
 
 import asyncio
@@ -20,41 +20,43 @@ from podling.kube.encoding import strict_json
 T = TypeVar("T")
 
 LIGHT = 500
-"""Values that are worked on in the event loop's own thread: a Pod has some 200."""
+"""The most JSON values that are processed inline in the event loop; a Pod has about 200."""
 WAITS = 1 << 62
-"""The weight of work that waits for another server: it has threads of its own."""
+"""The weight that marks work which blocks on another server; it runs in separate threads."""
 WAITING_MAX = 32
-"""Threads that wait concurrently."""
+"""The most threads that may block on other servers at once."""
 TURN = 0.005
 """Seconds that long work may hold the event loop before it yields."""
 SWITCH_INTERVAL = 0.001
-"""Seconds; Python's own 5 ms would be added to every answer while the thread is busy."""
+"""The GIL switch interval in seconds. Python's 5 ms would delay every response while the worker
+thread is busy.
+"""
 
 
 def weigh(value: bytes, *, waits: bool) -> int:
-    """What work on an object in JSON costs. `waits`: for another server, which converts it."""
+    """Return the cost of processing a JSON object; `waits` means that a webhook converts it."""
     return WAITS if waits else strict_json.weigh(value)
 
 
 class HeavyWork:
-    """One thread for all heavy work of a server, started when it is first needed."""
+    """Runs a server's expensive functions in one worker thread, which starts on first use."""
 
     def __init__(self, light: int = LIGHT, turn_seconds: float = TURN) -> None:
-        """`light`: the greatest weight that is worked on in the event loop."""
+        """`light` is the greatest weight that is processed inline in the event loop."""
         self._light = light
         self._turn_seconds = turn_seconds
         self.done = 0
-        """How often something went to the thread."""
+        """The number of functions that were sent to the worker thread."""
         self._thread: ThreadPoolExecutor | None = None
         self._line: PriorityQueue[tuple[int, int, Future[Any], Callable[[], Any]]] = PriorityQueue()
-        """Weight, then the order in which they came."""
+        """Queued work, ordered by weight and then by arrival."""
         self._waiting: ThreadPoolExecutor | None = None
         self._queue = asyncio.Lock()
 
     async def run(self, weight: int, function: Callable[..., T], *arguments: object) -> T:
-        """What `function` returns or raises; `weight` is the count of values it works on.
+        """Call `function`, in a thread if `weight` (its number of JSON values) is large.
 
-        `function` may not touch state that is shared meanwhile.
+        `function` must not touch state that other tasks use meanwhile.
         """
         if weight <= self._light:
             return function(*arguments)
@@ -70,7 +72,7 @@ class HeavyWork:
         return await asyncio.wrap_future(result)
 
     def _do_next(self) -> None:
-        """In the thread, once for each that waits."""
+        """Run the lightest queued function. The worker thread calls this once for each."""
         _, _, result, work = self._line.get_nowait()
         if not result.set_running_or_notify_cancel():
             return  # The request was cancelled.
@@ -86,21 +88,21 @@ class HeavyWork:
         return await loop.run_in_executor(self._waiting, function, *arguments)
 
     def turn(self) -> "Turn":
-        """For one piece of work that is done in the loop, in steps."""
+        """Return a `Turn` for one long job that runs in the event loop in small steps."""
         return Turn(self._queue, self._turn_seconds)
 
     def close(self) -> None:
-        """Give the threads back; what they are doing is not waited for."""
+        """Shut down the threads without waiting for their current work."""
         for threads in filter(None, (self._thread, self._waiting)):
             threads.shutdown(wait=False, cancel_futures=True)
         self._thread = self._waiting = None
 
 
 class Turn:
-    """Long work in the loop: `step` is awaited before each of its steps, of a millisecond or so.
+    """Time-slices a long job in the event loop. Await `step` about every millisecond of work.
 
-    In each pass of the loop one of all those who work like this has a turn, so that ten long lists
-    block others no longer than one does.
+    Only one such job gets a turn in each iteration of the loop, so ten long lists block other
+    requests no longer than one does.
     """
 
     def __init__(self, queue: asyncio.Lock, seconds: float) -> None:
@@ -109,7 +111,7 @@ class Turn:
         self._ends = 0.0
 
     async def step(self) -> None:
-        """Wait for the next turn if there is none, or this one is over."""
+        """Yield to the event loop if this job's time slice is used up."""
         loop = asyncio.get_running_loop()
         if loop.time() >= self._ends:
             async with self._queue:

@@ -1,4 +1,4 @@
-"""What the API server counts, under upstream's names where the meaning is the same."""
+"""The API server's Prometheus metrics, under upstream's names where the meaning is the same."""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -17,7 +17,7 @@ Labels = tuple[str, ...]
 
 @dataclass(slots=True)
 class _Series:
-    """The series of one resource: finding one takes several times as long as counting in it."""
+    """The cached label series of one resource. Looking one up costs more than updating it."""
 
     requests: dict[Labels, Counter] = field(default_factory=dict)
     seconds: dict[Labels, Histogram] = field(default_factory=dict)
@@ -59,10 +59,10 @@ class ApiMetrics:
             registry=registry,
         )
         self._series: defaultdict[Labels, _Series] = defaultdict(_Series)
-        """By group, version and resource."""
+        """The cached series, by group, version and resource."""
 
     def observe(self, route: Route, known: bool, status: int, seconds: float) -> None:
-        """A request was answered; `known`: for a resource that is served."""
+        """Record a finished request. `known` says whether its resource is served."""
         # A path of a resource that is not served is the client's, and would make a series each.
         labels = (
             route.verb if known or not route.is_resource else "other",
@@ -88,5 +88,5 @@ class ApiMetrics:
                 self._seconds.remove(*labels)
 
     def text(self) -> bytes:
-        """Prometheus' text format."""
+        """Return the metrics in Prometheus text format."""
         return generate_latest(self._registry)

@@ -8,7 +8,7 @@ from podling.controlplane.apiserver.storage.interface import Storage, StorageErr
 STORE = "etcd"
 """The name of the check that reads from the store, as in kube-apiserver."""
 READ_SECONDS = 2.0
-"""How long that read may take (kube-apiserver's default for --etcd-readycheck-timeout)."""
+"""The timeout of that read (kube-apiserver's default for --etcd-readycheck-timeout)."""
 
 #: Name of a check -> why it fails; "" if it passes.
 Checks = Mapping[str, str]
@@ -23,14 +23,14 @@ class Readiness:
 
     def __init__(self, storage: Storage, local: Callable[[], Checks]) -> None:
         self.local = local
-        """The checks without the read."""
+        """Runs the checks that need no read from the store."""
         self._storage = storage
         self._reading = asyncio.Lock()
         self._reads = 0
         self._failure = ""
 
     async def check(self) -> Checks:
-        """All checks, within `READ_SECONDS`."""
+        """Run all readiness checks, taking at most `READ_SECONDS`."""
         failure = self.local()[STORE] or await self._shared_read()
         return {**self.local(), STORE: failure}
 

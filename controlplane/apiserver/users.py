@@ -1,8 +1,8 @@
-"""X.509 authentication: a certificate's subject becomes a user. Pure.
+"""`User`, and the mapping from the subject of an X.509 client certificate to one. Pure.
 
-The common name is the user's name and each organisation is a group of theirs
-(Kubernetes document "Authenticating: X.509 client certificates"). Trust is not decided here: the
-TLS layer only passes on certificates that the cluster's authority signed.
+The common name is the user name, and each organization is a group (Kubernetes document
+"Authenticating: X.509 client certificates"). Trust is not decided here: the TLS layer passes on
+only certificates that the cluster's CA signed.
 """
 
 from collections.abc import Mapping
@@ -27,17 +27,17 @@ SERVICE_ACCOUNT_PREFIX = "system:serviceaccount:"
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """One caller, for the length of one request."""
+    """The identity of the caller of a request."""
 
     name: str
     groups: tuple[str, ...] = ()
     uid: str = ""
     extra: Mapping[str, tuple[str, ...]] = field(default_factory=dict, hash=False)
-    """What else the authenticator knows, such as the pod that a token is bound to."""
+    """Extra attributes from the authenticator, such as the pod that a token is bound to."""
 
     @property
     def node_name(self) -> str:
-        """The node that this user is the agent of; "" for any other user."""
+        """The node name if this user is a kubelet, and "" otherwise."""
         if NODES in self.groups and self.name.startswith(NODE_PREFIX):
             return self.name.removeprefix(NODE_PREFIX)
         return ""

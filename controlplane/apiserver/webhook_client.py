@@ -27,11 +27,11 @@ ClusterIp = Callable[[str, str], str]
 
 
 class WebhookError(Exception):
-    """No usable answer came; the text names the webhook, and is for clients."""
+    """A webhook gave no usable response. The message names the webhook, and is shown to clients."""
 
 
 class WebhookClient:
-    """Component."""
+    """The component that posts reviews to webhooks over HTTPS."""
 
     name = "webhook-client"
 
@@ -51,9 +51,9 @@ class WebhookClient:
             self._session = None
 
     def call_webhook(self, config: Mapping[str, Any], review: Object) -> Any:
-        """The webhook's answer; for threads, which wait for it. `config` is a `clientConfig`.
+        """Call a webhook from a worker thread, and block until it responds. Raises WebhookError.
 
-        Raises WebhookError.
+        `config` is the webhook's `clientConfig`.
         """
         loop = self._loop
         if loop is None or asyncio._get_running_loop() is loop:
@@ -61,7 +61,7 @@ class WebhookClient:
         return asyncio.run_coroutine_threadsafe(self.post(config, review), loop).result()
 
     async def post(self, config: Mapping[str, Any], review: Object) -> Any:
-        """The webhook's answer. Raises WebhookError."""
+        """Post a review to a webhook, and return its response. Raises WebhookError."""
         return await self._tasks.spawn(self._post(config, review), name="call")
 
     async def _post(self, config: Mapping[str, Any], review: Object) -> Any:
@@ -94,7 +94,9 @@ class WebhookClient:
         raise WebhookError(problem)
 
     def _addresses(self, config: Mapping[str, Any]) -> Iterator[tuple[str, str | None]]:
-        """URLs to try, each with the name in the server's certificate if it is another."""
+        """Yield the URLs to try, each with the expected TLS server name if that differs from the
+        host.
+        """
         service = config.get("service")
         if service is None:
             yield config["url"], None
@@ -110,5 +112,5 @@ class WebhookClient:
 
 @lru_cache(maxsize=64)
 def _context(bundle: str) -> ssl.SSLContext:
-    """Trusts the authorities in a `caBundle` alone; without one those that the host trusts."""
+    """Return a TLS context that trusts only the `caBundle`, or the system's CAs if it is empty."""
     return verifying_context(cadata=base64.b64decode(bundle).decode())

@@ -1,4 +1,4 @@
-"""Objects of one kind, for rules that look at more than the object of a request."""
+"""Looks up stored objects of one kind for admission plugins."""
 
 from collections.abc import Iterator
 
@@ -26,7 +26,7 @@ class Existing:
         return None if found is None else encoded.load(self._resource.kind, found)
 
     def all(self, namespace: str = "") -> Iterator[Object]:
-        """As of this server's watch cache."""
+        """Yield the objects in this server's watch cache; none if the cache has not loaded yet."""
         if self._cache.loaded.is_set() and len(cache := self._cache.of(self._resource)):
             for entry in cache.snapshot(self._resource.storage_range(namespace)):
                 yield entry.decode()

@@ -1,6 +1,6 @@
-"""What Services hold of the cluster's common stock: addresses and node ports.
+"""Allocators of cluster IPs and node ports for Services.
 
-Several servers allocate them concurrently, so each claim is a key of the store, or a bit in one.
-May live here: allocating, releasing, and repairing claims. Checking a Service belongs into
+Several API servers allocate concurrently, so each allocation (a "claim") is a key in the store, or
+a bit in one. This package allocates, releases and repairs claims. Validation of Services belongs in
 `strategies`.
 """

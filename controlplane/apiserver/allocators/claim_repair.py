@@ -1,8 +1,8 @@
-"""Makes the claims on service addresses and node ports match the Services, every minute.
+"""Reconciles allocated cluster IPs and node ports with the existing Services, every minute.
 
-A server that dies between claiming an address and storing the Service leaves a claim that no
-Service needs; other failures leave a Service without its claim. Every server looks;
-compare-and-swap keeps them out of each other's way.
+A server that dies between allocating an address and storing the Service leaks the allocation; other
+failures leave a Service without one. Every server runs the repair, and compare-and-swap keeps their
+writes from conflicting.
 """
 
 import asyncio
@@ -29,11 +29,11 @@ log = logging.getLogger(__name__)
 
 PERIOD = 60.0
 GRACE = 60.0
-"""Seconds that a claim may stand without its Service, which is about to be stored."""
+"""Seconds that an allocated IP is kept without a Service, which may be about to be stored."""
 
 
 class ClaimRepair:
-    """Run it as a task."""
+    """Frees leaked allocations and restores missing ones. Run `run` as a task."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class ClaimRepair:
         self._cache = cache
         self._range = service_range
         self._suspects: set[int] = set()
-        """Node ports that no Service had when they were last looked at."""
+        """Allocated node ports that no Service used in the previous pass."""
 
     async def run(self) -> None:
         while True:
@@ -60,7 +60,9 @@ class ClaimRepair:
                 log.warning("service addresses were not checked: %s", error)
 
     async def repair(self) -> None:
-        """One look. Claims are read first: a Service stored later is in the cache by then."""
+        """Run one repair pass. Allocations are read before Services, so no new Service is
+        missed.
+        """
         claims = await self._claims.all()
         used_ports = await self._node_ports.used()
         await self._cache.refresh(timeout=10.0)
@@ -76,7 +78,9 @@ class ClaimRepair:
         await self._repair_ports(used_ports)
 
     async def _repair_ports(self, used: set[int]) -> None:
-        """A port without a Service is freed at the second look: one may be about to be stored."""
+        """Repair the node ports. An unused port is freed only on the second pass that finds it,
+        because its Service may be about to be stored.
+        """
         wanted: set[int] = set()
         for entry in self._cache.of(self._resource).snapshot(self._resource.storage_range()):
             wanted |= ports_of(entry.decode())
@@ -86,7 +90,7 @@ class ClaimRepair:
         self._suspects = unused - self._suspects
 
     def _services(self) -> dict[bytes, Object]:
-        """The Services that have an address of the range, by the key of their claim."""
+        """Return the Services with a cluster IP in the range, by the key of their allocation."""
         found = {}
         for entry in self._cache.of(self._resource).snapshot(self._resource.storage_range()):
             address = entry.fields.get("spec.clusterIP", "")

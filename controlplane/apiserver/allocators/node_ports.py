@@ -1,7 +1,7 @@
-"""Hands out node ports: one bit for each port of a range, in one key of the store.
+"""Allocates node ports from a bitmap that is stored under one key.
 
-The key and its value are kube-apiserver's (a RangeAllocation, in JSON here): `data` is a big-endian
-number in which bit n is the range's port n. Compare-and-swap keeps servers from allocating
+The key and value are kube-apiserver's (a RangeAllocation, in JSON here): `data` is a big-endian
+number in which bit n stands for port n of the range. Compare-and-swap keeps servers from allocating
 a port twice.
 """
 
@@ -33,14 +33,14 @@ class PortTaken(Exception):
 
 
 class NodePorts:
-    """The ports in use."""
+    """The allocator of node ports."""
 
     def __init__(self, storage: Storage, rng: Random) -> None:
         self._storage = storage
         self._rng = rng
 
     async def take(self, wanted: Collection[int], count: int) -> list[int]:
-        """Allocate the wanted ports, and `count` others, which are returned.
+        """Allocate the `wanted` ports and `count` random free ones, and return the random ones.
 
         Raises PortTaken, or errors.InternalError if the range is full.
         """
@@ -108,7 +108,7 @@ def _with(used: int, ports: Iterable[int]) -> int:
 
 
 def _used(kv: KeyValue | None) -> int:
-    """The bits in the stored value; none if it cannot be read, which the repair puts right."""
+    """Decode the bitmap of used ports. An unreadable value counts as empty until it is repaired."""
     if kv is None:
         return 0
     try:

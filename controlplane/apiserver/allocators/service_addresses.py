@@ -1,13 +1,13 @@
 """Allocates a cluster IP to every Service, also when several servers do so concurrently.
 
-A claim on an address is a key of the store that can be created once: an IPAddress object, as
-kube-apiserver has kept them since 1.33. It is made before the Service is stored and taken back if
-that fails. What is left behind when a server dies in between is found by `ClaimRepair`.
+An allocation (a "claim") is a key that can be created only once: an IPAddress object, as in
+kube-apiserver since 1.33. It is created before the Service is stored, and deleted if that fails.
+`ClaimRepair` frees the claims of a server that dies in between.
 
     service range 127.5.0.0/18
-    127.5.0.1               the service `kubernetes`
+    127.5.0.1               the Service `kubernetes`
     127.5.0.2 - .0.255      only on explicit request (cluster DNS is 127.5.0.10)
-    127.5.1.0 - .63.254     drawn from
+    127.5.1.0 - .63.254     allocated dynamically
 """
 
 import ipaddress
@@ -29,14 +29,14 @@ from podling.kube.objects.meta import Object
 CLAIMS = b"/registry/ipaddresses/"
 HEADLESS = "None"
 DRAWS = 16
-"""Addresses that are tried before all claims are read."""
+"""The number of random addresses that are tried before all allocations are listed."""
 
 IpNetwork = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceRange:
-    """The addresses of Services."""
+    """The range from which Services get their cluster IPs."""
 
     network: IpNetwork
 
@@ -52,7 +52,7 @@ class ServiceRange:
 
     @property
     def end(self) -> int:
-        """Offset after the last address; an IPv4 network's very last is its broadcast."""
+        """The offset after the last usable address; IPv4's broadcast address is excluded."""
         size = self.network.num_addresses
         return size - 1 if self.network.version == 4 else min(size, 1 << 20)
 
@@ -66,20 +66,20 @@ class ServiceRange:
 
 @dataclass(frozen=True, slots=True)
 class AddressClaims:
-    """The claims in the store."""
+    """Creates, deletes and lists the IPAddress objects that record allocated cluster IPs."""
 
     storage: Storage
     clock: WallClock
     ids: IdSource
 
     async def take(self, address: str, service: Object) -> KeyValue | None:
-        """Claim an address; returns the existing claim if there is one."""
+        """Allocate an address to a Service. Returns the existing allocation if there is one."""
         value = orjson.dumps(self._claim(address, service))
         result = await self.storage.put(claim_key(address), value, expected_revision=0)
         return None if result.succeeded else result.current
 
     async def release(self, address: str, service: Object) -> None:
-        """Give an address back, if it is this service's."""
+        """Free an address if it is allocated to this Service."""
         found = (await self.storage.get(claim_key(address))).kv
         if found is not None and parent(found) == meta.key(service):
             await self.storage.delete(found.key, expected_revision=found.mod_revision)
@@ -117,7 +117,7 @@ def claim_key(address: str) -> bytes:
 
 
 def parent(claim: KeyValue) -> str:
-    """Whose claim it is, as namespace/name; empty if that cannot be read."""
+    """Return `namespace/name` of the Service that owns an allocation, or "" if it is unreadable."""
     try:
         reference = orjson.loads(claim.value)["spec"]["parentRef"]
         return f"{reference['namespace']}/{reference['name']}"
@@ -126,14 +126,14 @@ def parent(claim: KeyValue) -> str:
 
 
 def address_of(service: Object | None) -> str:
-    """The cluster address of a Service; empty if it has none."""
+    """Return the cluster IP of a Service, or "" if it has none."""
     spec = (service or {}).get("spec") or {}
     address = spec.get("clusterIP") or ""
     return "" if address == HEADLESS or spec.get("type") == "ExternalName" else str(address)
 
 
 class ServiceAddresses:
-    """Implements write_hooks.WriteHook for Services."""
+    """The `WriteHook` that allocates and frees the cluster IP of a Service."""
 
     def __init__(self, claims: AddressClaims, service_range: ServiceRange, rng: Random) -> None:
         self._claims = claims
@@ -141,7 +141,7 @@ class ServiceAddresses:
         self._rng = rng
 
     async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
-        """Allocates what `new` requests, or any free address if it leaves that open."""
+        """Allocate the cluster IP that `new` requests, or a free one if it requests none."""
         spec = new["spec"]
         if spec.get("type") == "ExternalName" or spec.get("clusterIP") == HEADLESS:
             return _Taken(self._claims, new, "", address_of(old))
@@ -159,7 +159,10 @@ class ServiceAddresses:
         return _Taken(self._claims, new, address if mine else "", had)
 
     def _choose_family(self, service: Object) -> None:
-        """The cluster has one. Raises errors.Invalid if the Service needs another."""
+        """Set the Service's IP family to the cluster's only one.
+
+        Raises errors.Invalid if the Service requires another family or dual-stack.
+        """
         spec, family = service["spec"], f"IPv{self._range.network.version}"
         requested = spec.get("ipFamilies") or []
         if spec.get("ipFamilyPolicy") == "RequireDualStack":
@@ -188,9 +191,10 @@ class ServiceAddresses:
             )
 
     async def _take(self, address: str, service: Object) -> bool:
-        """False if the service has a claim on it already, which then is not this write's.
+        """Allocate a requested address. Returns False if this Service already holds it.
 
-        It is left from a creation with an unknown outcome, or one is running right now.
+        Such an allocation comes from a concurrent create, or from one with an unknown outcome, so
+        this write must not roll it back.
         """
         claim = await self._claims.take(address, service)
         if claim is not None and parent(claim) != meta.key(service):
@@ -225,7 +229,7 @@ class ServiceAddresses:
 
 
 class _Taken:
-    """The reservation of one address, and of the one that is free once the write is done."""
+    """Frees the old address when the write commits, or the new one when it is rolled back."""
 
     def __init__(self, claims: AddressClaims, service: Object, taken: str, had: str) -> None:
         self._claims = claims

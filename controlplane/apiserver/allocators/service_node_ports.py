@@ -15,14 +15,14 @@ _ALLOCATED = "provided port is already allocated"
 
 
 def ports_of(service: Object | None) -> set[int]:
-    """The node ports a Service has."""
+    """Return the node ports of a Service, including its health check port."""
     spec = (service or {}).get("spec") or {}
     numbers = [port.get("nodePort") for port in spec.get("ports") or ()]
     return {number for number in (*numbers, spec.get(HEALTH_CHECK_PORT)) if number}
 
 
 def wants_ports(service: Object) -> bool:
-    """Its ports are to be reachable on every node."""
+    """Return whether the Service's ports need node ports."""
     spec = service["spec"]
     if spec.get("type") == "LoadBalancer":
         return bool(spec.get("allocateLoadBalancerNodePorts", True))
@@ -30,7 +30,7 @@ def wants_ports(service: Object) -> bool:
 
 
 def _unallocated(service: Object) -> list[list[tuple[Object, str]]]:
-    """For each node port to draw, the fields that get it: TCP and UDP of one port share theirs."""
+    """Return the fields to set for each node port to allocate; TCP and UDP of a port share one."""
     spec = service["spec"]
     places: dict[object, list[tuple[Object, str]]] = {}
     for port in spec.get("ports") or ():
@@ -42,7 +42,7 @@ def _unallocated(service: Object) -> list[list[tuple[Object, str]]]:
 
 
 class ServiceNodePorts:
-    """Implements write_hooks.WriteHook for Services."""
+    """The `WriteHook` that allocates and frees the node ports of a Service."""
 
     def __init__(self, ports: NodePorts) -> None:
         self._ports = ports
@@ -77,7 +77,7 @@ class ServiceNodePorts:
 
 
 class _Taken:
-    """The reservation of ports, and of those that are free once the write is done."""
+    """Frees the old ports when the write commits, or the new ones when it is rolled back."""
 
     def __init__(self, ports: NodePorts, taken: set[int], freed: set[int]) -> None:
         self._ports = ports

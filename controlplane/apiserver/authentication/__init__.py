@@ -1,12 +1,12 @@
-"""Authentication: by a client certificate or one of several kinds of bearer tokens.
+"""Authentication by client certificate or bearer token.
 
-    authenticators     all of them as one, in their order
-    token_keys         the keys that sign service accounts' tokens, and their public documents
-    service_accounts   issues and verifies these tokens
+    authenticators     tries all authenticators in order
+    token_keys         the keys that sign service account tokens
+    service_accounts   issues and verifies service account tokens
     static_tokens, bootstrap_tokens, oidc
-                       the other kinds
-    token_file         the file of static tokens
-    config             which of them a server takes
+                       the other kinds of tokens
+    token_file         parses the file of static tokens
+    config             selects the authenticators of a server
 
-May live here: what turns credentials into a `User`. Must not: what that user may do (`access`).
+This package turns credentials into a `User`. Permissions belong in `authorization`.
 """

@@ -1,4 +1,4 @@
-"""All ways to show who one is: a certificate, else the first that knows the bearer token."""
+"""Authenticates by client certificate, or else by the first authenticator that knows the token."""
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
@@ -11,18 +11,21 @@ from podling.kube.objects import errors
 
 @dataclass(frozen=True, slots=True)
 class Authenticated:
-    """Whose token it is, and for which of the requested audiences."""
+    """The user of a token, and the requested audiences for which the token is valid."""
 
     user: User
     audiences: tuple[str, ...]
 
 
 class TokenAuthenticator(Protocol):
-    """Knows one kind of bearer tokens."""
+    """An authenticator for one kind of bearer token."""
 
     async def authenticate(self, token: str, audiences: Sequence[str]) -> Authenticated | None:
-        """None: a token of another kind. Raises InvalidToken for one of its own that is not good
-        (any more), and ApiError where that cannot be decided now."""
+        """Authenticate a token; return None if it is of another kind.
+
+        Raises InvalidToken if it is of this kind but invalid, and ApiError if that cannot be
+        decided now.
+        """
 
 
 class Authenticators:
@@ -34,7 +37,7 @@ class Authenticators:
         audiences: Sequence[str],
         revoked_groups: Set[str] = frozenset(),
     ) -> None:
-        """`audiences`: whom tokens must be meant for, to be good for this API (--api-audiences)."""
+        """`audiences` are the token audiences that this API accepts (--api-audiences)."""
         self._tokens = tokens
         self.audiences = tuple(audiences)
         self._revoked_groups = revoked_groups
@@ -44,10 +47,10 @@ class Authenticators:
         return not self._revoked_groups.isdisjoint(user.groups)
 
     async def request(self, certificate: Mapping[str, Any] | None, authorization: str) -> User:
-        """The caller of an HTTP request, by certificate or by the header `Authorization`.
+        """Authenticate an HTTP request by its certificate or its `Authorization` header.
 
-        Raises errors.Unauthorized for a bearer token that is not good: a client that gets a 401
-        fetches a new one, and one that counted as anonymous would look for missing rights.
+        An invalid bearer token raises errors.Unauthorized instead of counting as anonymous: a 401
+        makes the client fetch a new token, while a 403 would suggest missing permissions.
         """
         user = users.identify(certificate)
         if self.is_revoked(user):
@@ -63,7 +66,10 @@ class Authenticators:
             raise errors.Unauthorized() from None
 
     async def token(self, token: str, audiences: Sequence[str]) -> Authenticated:
-        """Whose bearer token it is. Raises InvalidToken with the reasons of all, or ApiError."""
+        """Authenticate a bearer token.
+
+        Raises InvalidToken with the reasons of all authenticators, or ApiError.
+        """
         reasons = ["invalid bearer token"]
         for authenticator in self._tokens:
             try:

@@ -1,4 +1,4 @@
-"""Tokens by which new nodes request a certificate: `abcdef.0123456789abcdef`.
+"""Bootstrap tokens (`abcdef.0123456789abcdef`), with which new nodes request a certificate.
 
 Each is a Secret in kube-system. Source: the Kubernetes document "Authenticating with Bootstrap
 Tokens".
@@ -26,7 +26,7 @@ _EXTRA_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
 
 
 class BootstrapTokens:
-    """Implements TokenAuthenticator."""
+    """The `TokenAuthenticator` for bootstrap tokens."""
 
     def __init__(self, objects: Objects, audiences: Sequence[str], clock: WallClock) -> None:
         self._objects = objects

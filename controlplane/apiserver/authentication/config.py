@@ -1,4 +1,4 @@
-"""Which credentials a server takes, and the authenticators that this comes to."""
+"""The authentication settings of a server, and the authenticators built from them."""
 
 from collections.abc import Awaitable, Callable, Mapping, Set
 from dataclasses import dataclass, field
@@ -23,21 +23,24 @@ from podling.controlplane.apiserver.users import User
 
 @dataclass(frozen=True, slots=True)
 class AuthenticationConfig:
-    """Besides certificates, which the TLS layer verifies."""
+    """The token authenticators to enable. Client certificates are verified by the TLS layer."""
 
     service_accounts: ServiceAccountConfig | None = None
-    """None: their tokens are neither issued nor accepted."""
+    """With None, service account tokens are neither issued nor accepted."""
     static_tokens: Mapping[str, User] = field(default_factory=dict)
     """Users by the SHA-256 of their tokens (--token-auth-file)."""
     bootstrap_tokens: bool = False
-    """--enable-bootstrap-token-auth."""
+    """Whether bootstrap tokens are accepted (--enable-bootstrap-token-auth)."""
     oidc: OidcConfig = NO_OIDC
     revoked_groups: Set[str] = frozenset()
-    """Certificates with one of these are refused. It may grow: `ApiServer.disconnect_revoked`."""
+    """Client certificates with one of these groups are rejected.
+
+    The set may grow at run time; see `ApiServer.disconnect_revoked`.
+    """
 
 
 class Authentication:
-    """What the server needs of it: `tokens` issues for service accounts, `callers` knows all."""
+    """The server's authenticators (`callers`) and its service account token issuer (`tokens`)."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Users who sign in elsewhere, at an OpenID provider, and show its ID token here."""
+"""Authenticates users by the ID token of an OpenID Connect provider."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -18,18 +18,18 @@ from podling.controlplane.apiserver.authentication.oidc_provider import (
 from podling.controlplane.apiserver.users import InvalidToken
 
 GOOGLE = "accounts.google.com"
-"""Google leaves the scheme out of some tokens' issuer."""
+"""The issuer that Google writes, without a scheme, into some tokens."""
 
 
 class OidcTokens:
-    """Implements TokenAuthenticator. The provider's keys are fetched when they are needed."""
+    """The `TokenAuthenticator` for OIDC ID tokens. It fetches the provider's keys on demand."""
 
     def __init__(self, config: OidcConfig, audiences: Sequence[str], clock: WallClock) -> None:
         self._config = config
         self._audiences = audiences
         self._clock = clock
         self._providers: dict[str, ProviderKeys] = {}
-        """By issuer: the configured one, and those of the distributed claims that it refers to."""
+        """Signing keys by issuer: the configured one, and the issuers of distributed claims."""
 
     async def authenticate(self, token: str, audiences: Sequence[str]) -> Authenticated | None:
         common = tuple(each for each in audiences if each in self._audiences)
@@ -54,7 +54,10 @@ class OidcTokens:
         return claims
 
     async def _distributed_groups(self, endpoint: str, access_token: str) -> Any:
-        """OpenID Connect Core, section 5.6.2: the endpoint answers with another signed token."""
+        """Fetch the groups of a distributed claim, which come in a second signed token.
+
+        See OpenID Connect Core, section 5.6.2.
+        """
         token = (await download(endpoint, self._config, access_token)).decode().strip()
         claims, name = await self._verify(token), self._config.groups_claim
         if name not in claims:
@@ -63,7 +66,7 @@ class OidcTokens:
 
 
 def _issuer_of(token: str) -> str:
-    """Not verified yet; empty if it is no JSON Web Token."""
+    """Return the token's unverified issuer, or "" if it is not a JSON Web Token."""
     try:
         issuer = jwt.decode(token, options={"verify_signature": False}).get("iss")
     except (jwt.PyJWTError, ValueError, RecursionError):

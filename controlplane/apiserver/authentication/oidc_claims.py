@@ -16,29 +16,31 @@ CLOCK_SKEW = 60.0
 
 @dataclass(frozen=True, slots=True)
 class OidcConfig:
-    """Named after kube-apiserver's flags, which begin with --oidc-."""
+    """OIDC settings, named after kube-apiserver's --oidc-* flags."""
 
     issuer_url: str
-    """https."""
+    """The provider's URL, which must use https."""
     client_id: str
-    """Whom the tokens have to be meant for."""
+    """The audience that tokens must name."""
     username_claim: str = "sub"
     username_prefix: str = ""
-    """Empty: `ISSUER#`, but none for `email`. `-`: none."""
+    """The prefix of user names. Empty means `ISSUER#` (none for the claim `email`); `-` means
+    none.
+    """
     groups_claim: str = ""
     groups_prefix: str = ""
     signing_algs: tuple[str, ...] = ("RS256",)
     required_claims: Mapping[str, str] = field(default_factory=dict, hash=False)
     authority: str = ""
-    """PEM; empty: the machine's authorities."""
+    """The provider's CA bundle in PEM; empty means the system trust store."""
 
 
 NO_OIDC = OidcConfig("", "")
-"""There is no provider."""
+"""The configuration that turns OIDC off."""
 
 
 def user_of(claims: Mapping[str, Any], config: OidcConfig, now: float) -> User:
-    """The user behind claims that the provider signed. Raises InvalidToken."""
+    """Return the user that verified claims describe. Raises InvalidToken."""
     check_validity(claims, config, now)
     for claim, value in config.required_claims.items():
         if claims.get(claim) != value:
@@ -75,7 +77,7 @@ def groups_source(claims: Mapping[str, Any], config: OidcConfig) -> tuple[str, s
 
 
 def check_validity(claims: Mapping[str, Any], config: OidcConfig, now: float) -> None:
-    """Raises InvalidToken if the token is for another client or another time."""
+    """Raise InvalidToken if the token is for another client, expired, or not yet valid."""
     if config.client_id not in _texts(claims.get("aud")):
         raise InvalidToken(f'oidc: verify token: expected audience "{config.client_id}"')
     expires, begins = claims.get("exp"), claims.get("nbf", now)
@@ -86,7 +88,7 @@ def check_validity(claims: Mapping[str, Any], config: OidcConfig, now: float) ->
 
 
 def _texts(value: Any) -> Sequence[str]:
-    """A claim that may be one text or a list of them."""
+    """Return a claim that may be a string or a list of strings as a list."""
     if isinstance(value, str):
         return [value]
     return [each for each in value if isinstance(each, str)] if isinstance(value, list) else []

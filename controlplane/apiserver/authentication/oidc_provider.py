@@ -15,11 +15,11 @@ from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 
 DISCOVERY = "/.well-known/openid-configuration"
 TIMEOUT = 10.0
-"""Seconds for one document."""
+"""The timeout, in seconds, for downloading one document."""
 REFRESH = 10.0
 """Seconds between two fetches of the keys, however many tokens fail to verify."""
 FAILURES = (jwt.PyJWTError, ValueError, aiohttp.ClientError, OSError)
-"""What the functions of this module raise."""
+"""The exceptions that the functions of this module raise."""
 
 
 class ProviderKeys:
@@ -30,12 +30,12 @@ class ProviderKeys:
         self._config = config
         self._refresh = refresh
         self._keys: list[tuple[str, jwt.PyJWK]] = []
-        """Each key once for every allowed algorithm that it fits, with that algorithm."""
+        """Pairs of an allowed algorithm and a key that fits it. A key may appear several times."""
         self._fetched = float("-inf")
         self._fetching = asyncio.Lock()
 
     async def verify(self, token: str) -> dict[str, Any]:
-        """The claims of a token that this issuer signed."""
+        """Verify that this issuer signed the token, and return its claims."""
         header = jwt.get_unverified_header(token)
         if header.get("alg") not in self._config.signing_algs:
             raise ValueError(f"signed with the unsupported algorithm {header.get('alg')}")
@@ -51,7 +51,9 @@ class ProviderKeys:
         return self._verify(token, header)
 
     def _verify(self, token: str, header: Mapping[str, Any]) -> dict[str, Any]:
-        """A token that names no key is tried with all of them."""
+        """Verify a token with the known keys. A token without a key ID is tried with all of
+        them.
+        """
         failure = jwt.InvalidSignatureError("signed with an unknown key")
         for algorithm, key in self._keys:
             if algorithm == header["alg"] and header.get("kid") in (None, "", key.key_id):
@@ -95,7 +97,10 @@ async def download(url: str, config: OidcConfig, access_token: str = "") -> byte
 
 
 def _key_for(fields: Any, algorithm: str) -> jwt.PyJWK | None:
-    """A key that names no algorithm is for all of its type."""
+    """Load a JSON Web Key for an algorithm, or return None if it does not fit.
+
+    A key that names no algorithm fits all algorithms of its type.
+    """
     if not isinstance(fields, dict) or (fields.get("alg") or algorithm) != algorithm:
         return None
     try:

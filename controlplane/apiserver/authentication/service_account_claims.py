@@ -1,8 +1,8 @@
-"""What the token of a service account says, and whom it makes of its bearer. Pure.
+"""Builds the claims of service account tokens, and maps claims back to a user. Pure.
 
-A token lives as long as what it is bound to: its account, and a Pod, Secret or Node that the
-request named. Sources: the Kubernetes documents "Managing Service Accounts" and "TokenRequest";
-claims and texts as kube-apiserver 1.37 has them.
+A token is valid only while its account exists, and the Pod, Secret or Node that it is bound to.
+Sources: the Kubernetes documents "Managing Service Accounts" and "TokenRequest". The claims and
+error texts are those of kube-apiserver 1.37.
 """
 
 import base64
@@ -17,22 +17,22 @@ from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 
 PRIVATE = "kubernetes.io"
-"""The claim that names the objects."""
+"""The private claim that names the account and the bound objects."""
 BOUND_KINDS = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
-"""What a token can be bound to, with the plural."""
+"""The kinds that a token can be bound to, with their plurals."""
 SECRET_ISSUER = "kubernetes/serviceaccount"
-"""Issues the tokens that Secrets hold, and begins the names of their claims."""
+"""The issuer of legacy tokens in Secrets, and the prefix of their claim names."""
 DELETION_LEEWAY = 60
-"""Seconds for which a token is still good after its object's time has run out."""
+"""Seconds that a token stays valid after the `deletionTimestamp` of its object."""
 _EXTRA = "authentication.kubernetes.io/"
 
 
 def claims(
     account: Object, bound: Object | None, node: Object | None, *, audiences: Sequence[str]
 ) -> Object:
-    """All claims but those about issuer, time and identity.
+    """Return the claims of a new token, except for its issuer, times and ID.
 
-    `bound`: the Pod, Secret or Node that the token ends with; `node`: where that Pod runs.
+    `bound` is the Pod, Secret or Node that the token is bound to; `node` is that Pod's node.
     """
     private: Object = {"namespace": meta.namespace(account), "serviceaccount": _reference(account)}
     if bound is not None:
@@ -64,7 +64,7 @@ def user_of(token: Mapping[str, Any], objects: Objects, now: float) -> User:
 
 
 def user_of_secret(token: str, claims: Mapping[str, Any], objects: Objects, now: float) -> User:
-    """The user of a token that a Secret holds, which is good as long as it does.
+    """Return the user of a legacy token, which is valid as long as its Secret holds it.
 
     Raises InvalidToken.
     """
@@ -83,7 +83,7 @@ def user_of_secret(token: str, claims: Mapping[str, Any], objects: Objects, now:
 
 
 def check_time(token: Mapping[str, Any], now: float) -> None:
-    """Raises InvalidToken for a token whose time is over, or has not come."""
+    """Raise InvalidToken if the token has expired or is not yet valid."""
     expires, begins = token.get("exp"), token.get("nbf", now)
     if not isinstance(expires, int | float) or expires <= now:
         raise InvalidToken("service account token has expired")
@@ -118,7 +118,7 @@ def _check_bound(kind: str, reference: Object, found: Object | None, now: float)
 
 
 def _check_alive(found: Object, now: float) -> None:
-    """An object on its way out has the time until then, and a little more."""
+    """Raise InvalidToken if the object's `deletionTimestamp` is older than `DELETION_LEEWAY`."""
     ends = meta.metadata(found).get("deletionTimestamp")
     if ends and timestamps.parse_time(ends) < now - DELETION_LEEWAY:
         raise InvalidToken("service account token has been invalidated")

@@ -1,4 +1,4 @@
-"""Tokens of service accounts: issued on request, good as long as what they are bound to lives."""
+"""Issues and verifies service account tokens, which expire with the objects they are bound to."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -15,35 +15,37 @@ from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects.meta import Object
 
 MOUNTED_SECONDS = 3607
-"""The lifetime that the token volume of every pod requests; no other request has a reason to."""
+"""The lifetime that automounted token volumes request, by which they are recognized."""
 EXTENDED_SECONDS = 365 * 24 * 3600
-"""How long such a token is accepted, for programs that read theirs only once."""
+"""The real lifetime of an automounted token, for programs that read it only once."""
 
 _UserOf = Callable[[Mapping[str, Any], Objects, float], User]
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceAccountConfig:
-    """Named after kube-apiserver's flags."""
+    """Settings for service account tokens, named after kube-apiserver's flags."""
 
     signing_key: bytes
     """PEM: an RSA key, or one of a NIST curve (--service-account-signing-key-file)."""
     keys: tuple[bytes, ...] = ()
-    """PEM: whose signatures are accepted besides (--service-account-key-file)."""
+    """Further PEM keys whose signatures are accepted (--service-account-key-file)."""
     issuers: tuple[str, ...] = ("https://kubernetes.default.svc.cluster.local",)
-    """The first one issues, all are accepted (--service-account-issuer)."""
+    """The accepted issuers; new tokens name the first (--service-account-issuer)."""
     audiences: tuple[str, ...] = ()
-    """Whom tokens for this API are meant for (--api-audiences); none: the issuers."""
+    """The token audiences that this API accepts (--api-audiences); by default, the issuers."""
     jwks_uri: str = ""
-    """Where clients find the keys (--service-account-jwks-uri); "": at this server."""
+    """The published URL of the public keys (--service-account-jwks-uri); empty means this
+    server.
+    """
     max_expiration: int = 0
-    """Seconds that a token is good at most; 0: as requested."""
+    """The longest lifetime of a token in seconds; 0 means no limit."""
     extend_expiration: bool = True
     """Accept the tokens that are mounted by default for a year, not for their nominal hour."""
 
 
 class ServiceAccountTokens:
-    """Implements TokenAuthenticator."""
+    """Issues service account tokens, and is the `TokenAuthenticator` for them."""
 
     def __init__(
         self,
@@ -66,8 +68,10 @@ class ServiceAccountTokens:
     def issue(
         self, account: Object, bound: Object | None, node: Object | None, spec: Object
     ) -> tuple[str, int]:
-        """A token for what the defaulted `spec` of a TokenRequest says, and when it is to be
-        renewed, in seconds since 1970."""
+        """Issue a token for the defaulted `spec` of a TokenRequest.
+
+        Returns the token and the Unix time by which to renew it.
+        """
         now, seconds = int(self._clock()), int(spec["expirationSeconds"])
         audiences = spec["audiences"]
         claims = service_account_claims.claims(account, bound, node, audiences=audiences)
@@ -104,7 +108,10 @@ class ServiceAccountTokens:
         return Authenticated(await self._user(service_account_claims.user_of, claims), common)
 
     async def _user(self, user_of: _UserOf, claims: Mapping[str, Any]) -> User:
-        """Account or pod may have been created a moment ago, through another server."""
+        """Map claims to a user, retrying once after a cache refresh.
+
+        The account or pod may have been created a moment ago through another server.
+        """
         try:
             return user_of(claims, self._objects, self._clock())
         except InvalidToken:

@@ -1,4 +1,4 @@
-"""Tokens that a file lists, each for one user (--token-auth-file)."""
+"""Authenticates the static tokens of --token-auth-file."""
 
 from collections.abc import Mapping, Sequence
 
@@ -8,10 +8,10 @@ from podling.controlplane.apiserver.users import User
 
 
 class StaticTokens:
-    """Implements TokenAuthenticator: the tokens are good for every audience of this API."""
+    """The `TokenAuthenticator` for static tokens, which are valid for every API audience."""
 
     def __init__(self, users: Mapping[str, User], audiences: Sequence[str]) -> None:
-        """`users` by the SHA-256 of their tokens, as `token_file.hashed` writes it."""
+        """`users` is keyed by the SHA-256 of each token, as `token_file.hashed` writes it."""
         self._users = users
         self._audiences = audiences
 

@@ -35,7 +35,9 @@ def parse(text: str) -> dict[str, User]:
 
 
 def check(text: str) -> None:
-    """As `parse`, for a file that a person wrote: also refuses what would admit the wrong user."""
+    """Validate a hand-written token file as `parse` does, and also reject mistakes that would
+    authenticate the wrong user.
+    """
     for number, row in enumerate(_rows(text), 1):
         if any("\n" in column for column in row):
             raise ValueError(f"line {number} has a quote that is not closed on that line")
@@ -47,7 +49,7 @@ def check(text: str) -> None:
 
 
 def hashed(text: str) -> str:
-    """A valid token file with the SHA-256 of each token in its place: nobody signs in with it."""
+    """Return a valid token file with each token replaced by its SHA-256, which cannot sign in."""
     written = io.StringIO()
     rows = ([digest(row[0]), *row[1:]] for row in _rows(text) if row)
     csv.writer(written, lineterminator="\n").writerows(rows)
@@ -55,7 +57,7 @@ def hashed(text: str) -> str:
 
 
 def _rows(text: str) -> list[list[str]]:
-    """A row without content, as spreadsheets write them, is an empty list."""
+    """Parse the CSV rows. A row of empty cells, as spreadsheets write it, becomes an empty list."""
     rows: list[list[str]] = []
     source = io.StringIO(text.removeprefix("\ufeff"))
     try:
@@ -67,5 +69,5 @@ def _rows(text: str) -> list[list[str]]:
 
 
 def digest(token: str) -> str:
-    """What is kept of a token."""
+    """Return the SHA-256 of a token, which is stored in its place."""
     return hashlib.sha256(token.encode(errors="surrogatepass")).hexdigest()

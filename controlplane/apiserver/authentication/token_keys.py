@@ -1,7 +1,7 @@
-"""The keys of service accounts' tokens: JSON Web Tokens (RFC 7519) that others can verify too.
+"""The keys that sign service account tokens, which are JSON Web Tokens (RFC 7519).
 
-Their public halves are published as the documents of an OpenID provider, so that programs outside
-of the cluster can trust the tokens (OpenID Connect Discovery 1.0).
+The public keys are published as OpenID Connect Discovery 1.0 documents, so that programs outside
+the cluster can verify the tokens.
 """
 
 import base64
@@ -18,7 +18,7 @@ from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 from podling.controlplane.apiserver.users import InvalidToken
 
 CACHE_SIZE = 1024
-"""Tokens whose signatures are not verified again."""
+"""The number of verified tokens that are cached, to skip verifying their signatures again."""
 
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey
@@ -30,9 +30,10 @@ class TokenKeys:
     """Signs with one key, and accepts the signatures of several."""
 
     def __init__(self, signing: bytes, accepted: Sequence[bytes] = ()) -> None:
-        """`signing`: a private key; `accepted`: further keys, private or public. All PEM.
+        """`signing` is a private key, and `accepted` are further private or public keys, all in
+        PEM.
 
-        Raises ValueError for what is no RSA key and none of a NIST curve.
+        Raises ValueError for a key that is neither RSA nor on a NIST curve.
         """
         self._private = _private(signing)
         publics = [self._private.public_key(), *map(_public, accepted)]
@@ -81,7 +82,7 @@ class TokenKeys:
 
 
 def key_id(key: PublicKey) -> str:
-    """The same for the same key on every server: a hash of its DER form."""
+    """Return a key's ID: a hash of its DER form, which is the same on every server."""
     der = key.public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )

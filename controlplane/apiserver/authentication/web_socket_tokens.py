@@ -1,4 +1,4 @@
-"""Bearer tokens of browsers, which can give a WebSocket no header but its subprotocols. Pure.
+"""Extracts a bearer token from a WebSocket's subprotocols, the only header browsers can set.
 
     Sec-WebSocket-Protocol: v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.dG9rZW4
 

@@ -1,19 +1,14 @@
-"""Authentication and authorization: pure, over objects as dicts.
+"""Authorization: pure decisions about what a user may do.
 
-    authn, authz               a User; the attributes, the decision, the interface of authorisers
-    policy_rules, rbac         rules, and the roles and bindings that grant them
-    rbac_validation            what is wrong with a role or binding
-    escalation                 what writing one takes
-    reconciliation             default roles and bindings brought up to date
-    bootstrap_policy           the roles and bindings that every cluster has, as data
-    pod_references, node_graph which objects the pods of a node need
-    node_authorizer            what a kubelet may request
-    node_restriction           what it may write
-    pod_credentials            which tokens and certificates it may have
-    access_reviews             the kinds of authorization.k8s.io
-    impersonation              acting as another user
+    authz                       request attributes, decisions and the authorizer interface
+    policy_rules, rbac          RBAC rules, and the roles and bindings that grant them
+    bootstrap_policy            the default roles and bindings, as data
+    reconciliation              brings the default roles and bindings up to date
+    pod_references, node_graph  the objects that the pods of each node need
+    node_authorizer             the Node authorizer, for kubelets
+    access_reviews              the review kinds of authorization.k8s.io
+    impersonation               acting as another user
 
-May live here: decisions about callers. Must not: anything that reads the store, the cache or a
-socket. `RbacIndex` and `NodeGraph` are kept up to date by their watchers; single objects come
-through `authz.Objects`.
+Nothing here reads the store, the cache or a socket. The watch cache keeps `RbacIndex` and
+`NodeGraph` up to date, and single objects come through `authz.Objects`.
 """

@@ -1,4 +1,4 @@
-"""The reviews of `authorization.k8s.io` and `authentication.k8s.io`: may they, and who am I.
+"""Evaluates SubjectAccessReview, SelfSubjectReview and the related review kinds.
 
 Each function takes the review as the client sent it and returns its status. Nothing is stored.
 Source: the API reference of `SubjectAccessReview` and its kin; texts as kube-apiserver 1.37 sends
@@ -22,13 +22,16 @@ _FIELD_OPERATORS = {"In": field_selectors.EQUALS, "NotIn": field_selectors.NOT_E
 
 
 def subject_access(review: Object, authorizer: Authorizer) -> Object:
-    """May this user? Raises errors.Invalid."""
+    """Evaluate a SubjectAccessReview. Raises errors.Invalid."""
     _require("SubjectAccessReview", review, _subject_errors(review))
     return _decide(review, _subject(review), authorizer)
 
 
 def local_subject_access(review: Object, namespace: str, authorizer: Authorizer) -> Object:
-    """May this user, in the namespace of the URL? Raises errors.BadRequest or errors.Invalid."""
+    """Evaluate a LocalSubjectAccessReview in the URL's namespace.
+
+    Raises errors.BadRequest or errors.Invalid.
+    """
     if meta.namespace(review) not in ("", namespace):
         raise errors.BadRequest(
             f"spec.resourceAttributes.namespace must match namespace: {namespace}"
@@ -55,16 +58,17 @@ def local_subject_access(review: Object, namespace: str, authorizer: Authorizer)
 
 
 def self_subject_access(review: Object, user: User, authorizer: Authorizer) -> Object:
-    """May I? Raises errors.Invalid."""
+    """Evaluate a SelfSubjectAccessReview for the calling user. Raises errors.Invalid."""
     spec = review.get("spec") or {}
     _require("SelfSubjectAccessReview", review, _union_errors(spec) + _selector_errors(spec))
     return _decide(review, user, authorizer)
 
 
 def self_subject_rules(review: Object, user: User, index: RbacIndex) -> Object:
-    """What may I do in a namespace? Raises errors.BadRequest.
+    """Evaluate a SelfSubjectRulesReview: list the caller's permissions in a namespace.
 
-    What a node may read follows from its pods, so its list is incomplete, and says so.
+    A kubelet's permissions depend on its pods, so its list is marked as incomplete. Raises
+    errors.BadRequest.
     """
     namespace = (review.get("spec") or {}).get("namespace")
     if not namespace:
@@ -83,7 +87,7 @@ def self_subject_rules(review: Object, user: User, index: RbacIndex) -> Object:
 
 
 def self_subject(user: User) -> Object:
-    """Who am I?"""
+    """Evaluate a SelfSubjectReview: describe the calling user."""
     info: Object = {"username": user.name}
     if user.uid:
         info["uid"] = user.uid
@@ -116,9 +120,9 @@ def _subject(review: Object) -> User:
 
 
 def _attributes(spec: Mapping[str, Any], user: User) -> tuple[Attributes, list[str]]:
-    """The attributes to authorise, and which of them are invalid.
+    """Return the attributes to authorize, and messages about the parts that are invalid.
 
-    A selector only narrows a request, so leaving a part of it out never allows too much.
+    A selector only narrows a request, so ignoring an invalid part never allows too much.
     """
     requested = spec.get("resourceAttributes")
     if requested is None:
@@ -162,7 +166,7 @@ def _field_selector(given: Mapping[str, Any]) -> tuple[FieldSelector, list[str]]
 
 
 def _is_label_selector(given: Mapping[str, Any]) -> bool:
-    """No authoriser here looks at labels, but invalid ones are still reported."""
+    """Return whether a label selector is valid. No authorizer uses it, but errors are reported."""
     try:
         label_selectors.parse(given.get("rawSelector") or "")
         label_selectors.from_object({"matchExpressions": given.get("requirements") or ()})
@@ -206,7 +210,7 @@ def _selector_errors(spec: Mapping[str, Any]) -> list[FieldError]:
 
 
 def _require(kind: str, review: Object, found: list[FieldError]) -> None:
-    """Raises errors.Invalid if anything was found, or if the review has metadata of its own."""
+    """Raise errors.Invalid if `found` has errors or the review has non-empty metadata."""
     metadata = dict(meta.metadata(review))
     for field in ("managedFields", "creationTimestamp"):
         metadata.pop(field, None)

@@ -1,4 +1,4 @@
-"""Whether they may: attributes of a request in, a decision with its reason out. Pure."""
+"""The authorizer interface: request attributes in, a decision with its reason out. Pure."""
 
 from collections.abc import Mapping
 from typing import Protocol
@@ -21,7 +21,7 @@ class Attributes(Struct, frozen=True):
     user: User
     verb: str
     path: str = ""
-    """Of a request that is not about a resource."""
+    """The URL path of a non-resource request."""
     is_resource: bool = False
     group: str = ""
     resource: str = ""
@@ -29,7 +29,7 @@ class Attributes(Struct, frozen=True):
     namespace: str = ""
     name: str = ""
     field_selector: FieldSelector = field_selectors.EVERYTHING
-    """Which objects of a collection are requested."""
+    """The field selector of a request for a collection."""
 
     @property
     def full_resource(self) -> str:
@@ -38,7 +38,7 @@ class Attributes(Struct, frozen=True):
 
 
 class Decision(Struct, frozen=True):
-    """The answer; `reason` says more about it, and may be empty."""
+    """An authorizer's verdict, with an optional reason."""
 
     allowed: bool
     reason: str = ""
@@ -49,7 +49,7 @@ DENY = Decision(False)
 
 
 class Authorizer(Protocol):
-    """Decides without waiting; what it needs to know, it has."""
+    """Decides synchronously, from data in memory, whether a request is allowed."""
 
     def authorize(self, attributes: Attributes) -> Decision: ...
 
@@ -58,8 +58,11 @@ class Objects(Protocol):
     """Looks up single objects, for example in the watch cache."""
 
     def get(self, resource: str, namespace: str, name: str) -> Object | None:
-        """`resource` is a plural with its group, such as `pods` or `csidrivers.storage.k8s.io`;
-        `namespace` is empty for cluster-scoped objects."""
+        """Return an object, or None.
+
+        `resource` is a plural with its group, such as `pods` or `csidrivers.storage.k8s.io`.
+        `namespace` is empty for cluster-scoped objects.
+        """
 
 
 class AuthorizerChain:
@@ -102,7 +105,7 @@ def forbidden(attributes: Attributes, reason: str = "") -> errors.Forbidden:
 
 
 def kind_of(group: str, resource: str) -> Kind:
-    """Enough of a kind to name its resource in an error, whether or not it is served."""
+    """Return a stub Kind that can name a resource in an error, even one that is not served."""
     return Kind(group, "", "", resource, False)
 
 

@@ -1,11 +1,11 @@
-"""Impersonation: what `kubectl --as` requests, and the permissions it takes.
+"""Authorizes impersonation, as requested by `kubectl --as`.
 
-There are two ways. Since Kubernetes 1.36 a role can allow to impersonate some kind of user for some
-requests only: the verbs `impersonate:MODE` on the user and `impersonate-on:MODE:VERB` on what the
-request is about. The old verb `impersonate` allows it for every request. The first that suffices
-counts; if none does, the refusal is that of the first that applies.
+There are two mechanisms. Constrained impersonation (since Kubernetes 1.36) needs the verb
+`impersonate:MODE` on the user and `impersonate-on:MODE:VERB` on the requested resource. The legacy
+verb `impersonate` covers every request. The first mode that allows the request is used; if none
+does, the error is that of the first applicable mode.
 
-Source: the section "User impersonation" of the Kubernetes document "Authenticating" and KEP-5284.
+Source: the section "User impersonation" of the Kubernetes document "Authenticating", and KEP-5284.
 """
 
 import re
@@ -23,19 +23,19 @@ from podling.controlplane.apiserver.users import User
 from podling.kube.objects import errors, names
 
 HEADERS = "impersonate-"
-"""What the names of all headers begin with that `wanted_user` reads, in lower case."""
+"""The lowercase prefix of all headers that `wanted_user` reads."""
 _EXTRA = "impersonate-extra-"
 _NODE_NAME = "authentication.kubernetes.io/node-name"
-"""What the token of a service account says of the node that its pod runs on."""
+"""The extra attribute that names the node on which a service account token's pod runs."""
 _MANY = 4
-"""From this many groups or extra values on, permission for all of them is checked first."""
+"""With this many groups or extra values, a wildcard permission is checked first."""
 _PATH = re.compile(r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+")
 
 
 def wanted_user(headers: Iterable[tuple[str, str]]) -> User | None:
-    """The user to impersonate, exactly as the headers say; None without impersonation.
+    """Return the user that the impersonation headers describe, or None if there are none.
 
-    `headers` are all lines, since groups come in several. Raises errors.BadRequest.
+    `headers` must include repeated lines, since each group has its own. Raises errors.BadRequest.
     """
     name, uid = "", ""
     groups: list[str] = []
@@ -61,7 +61,7 @@ def wanted_user(headers: Iterable[tuple[str, str]]) -> User | None:
 
 
 def impersonate(wanted: User, request: Attributes, authorizer: Authorizer) -> User:
-    """The user to impersonate in `request`, if its own user may.
+    """Check that the requesting user may impersonate `wanted`, and return the resulting user.
 
     Raises errors.Forbidden.
     """
@@ -75,7 +75,7 @@ def impersonate(wanted: User, request: Attributes, authorizer: Authorizer) -> Us
 
 
 def _modes(wanted: User, requestor: User) -> Iterator[str]:
-    """The constrained modes that fit, then the old one, whose name is empty."""
+    """Yield the constrained impersonation modes that apply, then "" for the legacy mode."""
     only_name = not (wanted.groups or wanted.uid or wanted.extra)
     if node := _node_name(wanted.name):
         if only_name:
@@ -98,14 +98,14 @@ def _node_name(username: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class _Impersonation:
-    """One attempt in one mode."""
+    """Checks the permissions for one impersonation mode."""
 
     mode: str
     request: Attributes
     authorizer: Authorizer
 
     def allow(self, wanted: User) -> User:
-        """Raises errors.Forbidden."""
+        """Return the impersonated user, or raise errors.Forbidden."""
         if self.mode:
             verb = f"impersonate-on:{self.mode}:{self.request.verb}"
             self._require(structs.replace(self.request, verb=verb))
@@ -117,7 +117,9 @@ class _Impersonation:
         return replace(user, groups=_with_authentication(user))
 
     def _allow_name(self, wanted: User) -> User:
-        """With the groups that nodes and service accounts always have."""
+        """Authorize the user name, and add the groups that nodes and service accounts always
+        have.
+        """
         account = users.split_service_account(wanted.name)
         if account is not None:
             namespace, name = account
@@ -163,7 +165,10 @@ class _Impersonation:
                 )
 
     def _attributes(self, resource: str, name: str) -> Attributes:
-        """The old verb finds users and groups in the core group, which does not serve them."""
+        """Return the attributes that authorize impersonating one name, group, UID or extra value.
+
+        The legacy verb addresses users, groups and service accounts in the core API group.
+        """
         is_old = not self.mode and resource in ("users", "groups", "serviceaccounts")
         return Attributes(
             self.request.user,

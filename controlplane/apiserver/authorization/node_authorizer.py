@@ -1,7 +1,7 @@
-"""The agent of a node reads what its pods need, and writes what is its own.
+"""The Node authorizer: a kubelet may read what its pods need, and write its own objects.
 
-What a write says is not known here; `node_restriction` looks at that. Source: the Kubernetes
-document "Using Node Authorization"; texts as kube-apiserver 1.37 sends them.
+The content of a write is checked later, by the NodeRestriction admission plugin. Source: the
+Kubernetes document "Using Node Authorization". The texts are those of kube-apiserver 1.37.
 """
 
 from collections.abc import Callable
@@ -21,7 +21,7 @@ _OWN = ("get", "create", "update", "patch", "delete")
 
 
 class NodeAuthorizer:
-    """Has no opinion on users who are not nodes."""
+    """Authorizes kubelets, and has no opinion on other users."""
 
     def __init__(self, graph: NodeGraph) -> None:
         self._graph = graph
@@ -157,7 +157,7 @@ def _resource(requested: Attributes) -> str:
 
 
 def _selected(node: str, requested: Attributes, refusal: str) -> Decision:
-    """Whether only objects of the node itself are requested."""
+    """Allow the request only if its field selector limits `spec.nodeName` to this node."""
     selected = requested.field_selector.required("spec.nodeName")
     return ALLOW if selected == node else Decision(False, refusal)
 

@@ -1,4 +1,4 @@
-"""Which objects have to do with which node: through the pods that are bound to it.
+"""A graph that relates each node to the objects that its pods need.
 
     secret, config map, service account, resource claim <- pod <- node
     secret <- persistent volume <- claim <- pod <- node
@@ -25,21 +25,21 @@ KINDS = frozenset({"Pod", "PersistentVolume", *NAMING})
 
 
 class NodeGraph:
-    """Answers in constant time; changed by one writer."""
+    """Tells in constant time whether a node needs an object. It has a single writer."""
 
     def __init__(self) -> None:
         self._pods: dict[Reference, tuple[str, frozenset[Reference]]] = {}
-        """Bound pods: their node, and what they refer to."""
+        """The node and the referenced objects of each bound pod."""
         self._readers: dict[Reference, dict[str, int]] = {}
-        """Object -> how many pods of each node refer to it."""
+        """For each object, the number of pods on each node that refer to it."""
         self._volumes: dict[str, tuple[Reference, frozenset[Reference]]] = {}
-        """Bound persistent volumes: their claim, and the secrets it takes to mount them."""
+        """The claim of each bound PersistentVolume, and the Secrets needed to mount it."""
         self._secret_volumes: dict[Reference, set[str]] = {}
         self._nodes: dict[Reference, str] = {}
-        """Objects that name their node."""
+        """The node of each object that has a `spec.nodeName`, other than pods."""
 
     def load(self, objects: Iterable[Object]) -> None:
-        """Replace everything by `objects`."""
+        """Replace the content of the graph with `objects`."""
         for held in (
             self._pods, self._readers, self._volumes, self._secret_volumes, self._nodes,
         ):  # fmt: skip
@@ -48,7 +48,7 @@ class NodeGraph:
             self.put(obj)
 
     def put(self, obj: Object) -> None:
-        """Take in a new or changed object of one of `KINDS`."""
+        """Add or update an object of one of `KINDS`."""
         match obj["kind"]:
             case "Pod":
                 self._put_pod(obj)
@@ -70,7 +70,7 @@ class NodeGraph:
                 self._nodes.pop(key, None)
 
     def relates(self, node: str, obj: Reference) -> bool:
-        """Whether the agent of `node` has reason to read `obj`."""
+        """Return whether the kubelet of `node` needs to read `obj`."""
         if obj.resource == "pods":
             return obj in self._pods and self._pods[obj][0] == node
         if obj.resource == "persistentvolumes":

@@ -1,4 +1,4 @@
-"""Which API objects a pod makes its node read."""
+"""Finds the API objects that a kubelet must read to run a pod."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -9,7 +9,7 @@ from podling.kube.objects.meta import Object
 _SECRET_REFS = ("cephfs", "cinder", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos")
 """Volume types with a `secretRef`."""
 _CSI_SECRETS = ("nodePublishSecretRef", "nodeStageSecretRef", "nodeExpandSecretRef")
-"""What the node hands to a CSI driver; the other secrets are the controllers'."""
+"""The CSI secrets that the node needs; the others are used by controllers."""
 
 _VOLUMES_OF_THE_API = {
     "csi": "csidrivers (via CSI volumes)",
@@ -33,7 +33,7 @@ class Reference(NamedTuple):
 
 
 def references(pod: Object) -> frozenset[Reference]:
-    """What the pod's own fields name, in its namespace."""
+    """Return the objects in the pod's namespace that its fields refer to directly."""
     namespace = meta.namespace(pod)
     return frozenset(Reference(resource, namespace, name) for resource, name in _named(pod) if name)
 
@@ -115,9 +115,9 @@ def _resource_claims(pod: Object) -> Iterator[str | None]:
 
 
 def first_api_object(pod: Object) -> str:
-    """What a pod refers to that only the API has, by upstream's names; empty for none.
+    """Return upstream's name for the first kind of API object that the pod refers to, or "".
 
-    A mirror pod may refer to nothing, since its node runs it without the API.
+    A mirror pod may refer to none, since its kubelet runs it without the API server.
     """
     referred = {one.resource for one in references(pod)}
     for resource in ("serviceaccounts", "secrets", "configmaps"):

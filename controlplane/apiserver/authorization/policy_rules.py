@@ -1,8 +1,8 @@
-"""PolicyRules: what one allows, what several cover, and how they are printed.
+"""Matches RBAC PolicyRules against requests, compares them, and prints them.
 
-Source: the Kubernetes document "Using RBAC Authorization", the type `rbac/v1 PolicyRule`, and
-upstream's behaviour where these are silent: `*` alone matches all resources with their
-subresources, `*/scale` for one subresource of all; a path ending in `*` for all that begin so.
+Source: the Kubernetes document "Using RBAC Authorization" and the type `rbac/v1 PolicyRule`. As
+upstream, `*` matches all resources and their subresources, `*/scale` matches one subresource of all
+resources, and a path that ends in `*` matches by prefix.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -18,15 +18,14 @@ ALL = "*"
 
 @dataclass(frozen=True, slots=True)
 class PolicyRule:
-    """Allows `verbs` on resources, or on paths that are none; never on both at once."""
+    """An RBAC rule that allows `verbs` on either resources or non-resource URLs."""
 
     verbs: tuple[str, ...]
     api_groups: tuple[str, ...] = ()
     resources: tuple[str, ...] = ()
-    """`pods`, `pods/log`, `*/scale`, `*`."""
+    """Resource patterns, such as `pods`, `pods/log`, `*/scale` or `*`."""
     resource_names: tuple[str, ...] = ()
-    """None at all: every name. Otherwise a request without a name, such as a list, is not
-    covered."""
+    """Empty allows every name. Otherwise requests without a name, such as lists, do not match."""
     non_resource_urls: tuple[str, ...] = ()
 
     @staticmethod
@@ -50,7 +49,7 @@ class PolicyRule:
         return {**given, "verbs": list(self.verbs)}
 
     def allows_object(self, attributes: Attributes) -> bool:
-        """Whether verb, group and name fit; that the resource does is for the caller to know."""
+        """Return whether the verb, group and name match. The caller checks the resource."""
         verbs, groups, names = self.verbs, self.api_groups, self.resource_names
         return (
             (attributes.verb in verbs or ALL in verbs)
@@ -64,7 +63,7 @@ class PolicyRule:
         )
 
     def covers(self, part: "PolicyRule") -> bool:
-        """Whether this rule alone grants all that `part` does; `part` is as `parts` makes them."""
+        """Return whether this rule alone grants `part`, which is one of the results of `parts`."""
         return (
             _has_all(self.verbs, part.verbs)
             and _has_all(self.api_groups, part.api_groups)
@@ -82,7 +81,9 @@ class PolicyRule:
         )
 
     def parts(self) -> Iterable["PolicyRule"]:
-        """Rules of one verb and one resource, name or path each, which together say the same."""
+        """Split the rule into equivalent rules with one verb and one resource, name or path
+        each.
+        """
         names: list[tuple[str, ...]] = [(name,) for name in self.resource_names] or [()]
         for group, resource, verb, name in product(
             self.api_groups, self.resources, self.verbs, names
@@ -92,7 +93,7 @@ class PolicyRule:
             yield PolicyRule((verb,), non_resource_urls=(url,))
 
     def __str__(self) -> str:
-        """`{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`, as refusals print it."""
+        """Format the rule as errors do: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
         fields = {
             "APIGroups": self.api_groups,
             "Resources": self.resources,
@@ -105,7 +106,7 @@ class PolicyRule:
 
 
 class RuleSet:
-    """The rules of one role, found by resource: a decision looks at the few that may fit."""
+    """The rules of one role, indexed by resource so that a decision checks only a few."""
 
     def __init__(self, rules: Iterable[PolicyRule]) -> None:
         self.rules = tuple(rules)
@@ -150,7 +151,7 @@ def uncovered(owned: Sequence[PolicyRule], wanted: Iterable[PolicyRule]) -> list
 
 
 def compact(parts: Iterable[PolicyRule]) -> list[PolicyRule]:
-    """Parts about the same resource made one; paths stay apart, as upstream prints them."""
+    """Merge the verbs of rules about the same resource. URL rules stay separate, as upstream."""
     found: dict[PolicyRule, dict[str, None]] = {}
     for part in parts:
         subject = part if part.non_resource_urls else replace(part, verbs=())

@@ -1,4 +1,4 @@
-"""Role-based access control: roles and bindings, indexed by whom they are for.
+"""Role-based access control: roles and bindings, indexed by subject.
 
 `RbacIndex` holds the four kinds of `rbac.authorization.k8s.io`. Their watcher calls `put`
 for every object it loads and every change, and `remove` for deletions, in the order of events. A
@@ -25,12 +25,12 @@ KINDS = frozenset({"Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"})
 
 
 class RoleRef(NamedTuple):
-    """What a binding grants."""
+    """A reference to the Role or ClusterRole that a binding grants."""
 
     kind: str
     name: str
     namespace: str
-    """Of the role: the binding's own, or empty for a ClusterRole."""
+    """The role's namespace: that of the binding, or empty for a ClusterRole."""
 
     @staticmethod
     def of(binding: Mapping[str, Any]) -> "RoleRef":
@@ -51,12 +51,12 @@ class RoleNotFound(LookupError):
 
 
 class Grant(NamedTuple):
-    """One subject of a binding. A service account is the user that it acts as."""
+    """One subject of a binding. A service account is represented by its user name."""
 
     is_group: bool
     name: str
     text: str
-    """How the subject comes to have the role, for the reasons of decisions."""
+    """Describes the binding, role and subject, for the reason of a decision."""
 
 
 class Binding:
@@ -86,7 +86,7 @@ class Binding:
                 yield Grant(False, account, f'{text}/{namespace}"')
 
     def grant_to(self, user: User) -> str:
-        """How the binding comes to apply to `user`, by its first subject that does."""
+        """Return the description of the binding's first subject that matches `user`."""
         for is_group, name, text in self.grants:
             if name in user.groups if is_group else name == user.name:
                 return text
@@ -98,16 +98,16 @@ _Subjects = dict[str, dict[str, Binding]]
 
 
 class RbacIndex:
-    """All roles and bindings; changed by one writer, read without waiting."""
+    """An in-memory index of all roles and bindings. It has a single writer."""
 
     def __init__(self) -> None:
         self._roles: dict[RoleRef, RuleSet] = {}
         self._bindings: dict[tuple[str, str], Binding] = {}
         self._by_subject: dict[str, tuple[_Subjects, _Subjects]] = {}
-        """By namespace: what users, and what groups are bound by."""
+        """For each namespace, the bindings by user name and the bindings by group name."""
 
     def load(self, objects: Iterable[Object]) -> None:
-        """Replace everything by `objects`."""
+        """Replace the content of the index with `objects`."""
         self._roles.clear()
         self._bindings.clear()
         self._by_subject.clear()
@@ -115,7 +115,7 @@ class RbacIndex:
             self.put(obj)
 
     def put(self, obj: Object) -> None:
-        """Take in a new or changed object of one of `KINDS`."""
+        """Add or update a role or binding."""
         if obj["kind"] in ("Role", "ClusterRole"):
             self._roles[_ref_to(obj)] = RuleSet(rules_of(obj))
             return
@@ -147,7 +147,7 @@ class RbacIndex:
             del self._by_subject[binding.namespace]
 
     def bindings(self, user: User, namespace: str) -> Iterator[Binding]:
-        """What applies to `user` in `namespace`, cluster-wide bindings first.
+        """Yield the bindings that apply to `user` in `namespace`, cluster-wide ones first.
 
         A binding that names several of the user's groups comes several times.
         """
@@ -163,14 +163,14 @@ class RbacIndex:
                     yield from found.values()
 
     def role(self, ref: RoleRef) -> RuleSet:
-        """Raises RoleNotFound."""
+        """Return the rules of a role, or raise RoleNotFound."""
         found = self._roles.get(ref)
         if found is None:
             raise RoleNotFound(ref)
         return found
 
     def rules_for(self, user: User, namespace: str) -> tuple[list[PolicyRule], list[str]]:
-        """All rules that apply to `user` in `namespace`, and what hindered finding more."""
+        """Return all rules that apply to `user` in `namespace`, and errors about missing roles."""
         rules: list[PolicyRule] = []
         problems: list[str] = []
         for binding in dict.fromkeys(self.bindings(user, namespace)):
@@ -182,13 +182,13 @@ class RbacIndex:
 
 
 class RbacAuthorizer:
-    """Allows what a role grants that is bound to the caller."""
+    """Allows a request if a role that is bound to the user grants it."""
 
     def __init__(self, index: RbacIndex) -> None:
         self._index = index
 
     def authorize(self, attributes: Attributes) -> Decision:
-        """The reason of a denial names missing roles that the caller's bindings refer to."""
+        """Decide a request. A denial names the missing roles that the user's bindings refer to."""
         missing: dict[str, None] = {}
         for binding in self._index.bindings(attributes.user, attributes.namespace):
             try:

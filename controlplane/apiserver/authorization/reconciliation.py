@@ -1,4 +1,4 @@
-"""Default roles and bindings brought up to date, without taking away what people added.
+"""Updates default roles and bindings without removing what users have added.
 
 Source: the section "Auto-reconciliation" of the Kubernetes document "Using RBAC Authorization", and
 what upstream does where it is silent.
@@ -13,11 +13,11 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
-"""Annotation; `"false"` protects an object from reconciliation."""
+"""The annotation that, when `"false"`, protects an object from reconciliation."""
 
 
 class Change(NamedTuple):
-    """What is to be written."""
+    """A role or binding that reconciliation needs to write."""
 
     obj: Object
     recreate: bool = False
@@ -25,7 +25,7 @@ class Change(NamedTuple):
 
 
 def reconcile(existing: Object | None, expected: Object) -> Change | None:
-    """What makes an existing role or binding do at least what `expected` does; None if it does."""
+    """Return the change that makes a role or binding grant at least `expected`, or None."""
     if existing is None:
         return Change(expected)
     if meta.annotations(existing).get(AUTOUPDATE) == "false":
@@ -47,7 +47,7 @@ def reconcile(existing: Object | None, expected: Object) -> Change | None:
 
 
 def _merged(field: str, existing: Object, expected: Object) -> Object:
-    """What people wrote wins over the default."""
+    """Merge the labels or annotations of both objects; existing values win over the defaults."""
     merged = {
         **(meta.metadata(expected).get(field) or {}),
         **(meta.metadata(existing).get(field) or {}),

@@ -1,6 +1,6 @@
-"""The Service `kube-system/kube-dns`, as kubeadm creates it: charts and proxies name it.
+"""The Service `kube-system/kube-dns`, as kubeadm creates it, because charts and proxies use it.
 
-While it selects no pod, each node's service proxy leads it to the node's own DNS server.
+While it selects no pod, each node's service proxy routes it to the node's own DNS server.
 """
 
 from podling.controlplane.apiserver.bootstrap.system_objects import FirstObject
@@ -11,7 +11,10 @@ PORTS = (("dns", 53, "UDP"), ("dns-tcp", 53, "TCP"), ("metrics", 9153, "TCP"))
 
 
 def service(address: str) -> list[FirstObject]:
-    """Nothing if `address` is empty. Readiness does not wait for it: a webhook may refuse it."""
+    """Return the `kube-dns` Service, or nothing if `address` is empty.
+
+    Readiness does not wait for it, because a webhook may reject it.
+    """
     labels = {"kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS"}
     ports = [{"name": name, "port": port, "protocol": protocol} for name, port, protocol in PORTS]
     obj = {

@@ -1,7 +1,7 @@
-"""The default roles and bindings, made what they are to be each time a server starts.
+"""Reconciles the default roles and bindings each time a server starts.
 
-Every user but the masters waits for them, so a new cluster gets them in a few transactions. Source:
-the section "Auto-reconciliation" of the Kubernetes document "Using RBAC Authorization".
+All users outside `system:masters` wait for them, so a new cluster gets them in a few transactions.
+Source: the section "Auto-reconciliation" of the Kubernetes document "Using RBAC Authorization".
 """
 
 import contextlib
@@ -32,7 +32,7 @@ class DefaultPolicy:
         catalogue: Catalogue,
         user: User,
     ) -> None:
-        """`user` writes the changes."""
+        """The changes are written as `user`."""
         self._registry = registry
         self._new = new
         self._cache = cache
@@ -50,7 +50,7 @@ class DefaultPolicy:
             await self._reconcile(expected)
 
     def _compare(self, objects: Iterable[Object]) -> tuple[list[Object], list[Object]]:
-        """Which do not exist, and which are not as they should be."""
+        """Return the default objects that are missing, and those that need an update."""
         missing: list[Object] = []
         changed: list[Object] = []
         for expected in objects:

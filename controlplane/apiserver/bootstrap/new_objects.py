@@ -1,7 +1,7 @@
-"""Creates many of the system's own objects in a few transactions.
+"""Creates many system objects in a few transactions.
 
-Each transaction is one entry of the log, whatever it holds; and of several servers that start with
-a new cluster, all but one find out with the first that they are not needed.
+Each transaction is one entry in the Raft log, whatever its size. When several servers start on a
+new cluster, all but one learn from their first transaction that another is doing the work.
 """
 
 import asyncio
@@ -22,13 +22,13 @@ from podling.kube.patches import managed_fields
 from podling.kube.patches.field_sets import EMPTY
 
 HEAD_START = 0.1
-"""Seconds that a server which was quicker gets for what it creates next."""
+"""Seconds to wait after losing a race, so that the faster server can create the next objects."""
 MANAGER = "kube-apiserver"
-"""Owns the fields of what the server itself writes."""
+"""The field manager of the objects that the server itself writes."""
 
 
 class NewObjects:
-    """Writes as `user`, without admission: for objects that the server itself defines."""
+    """Stores objects that the server itself defines, as `user` and without admission."""
 
     def __init__(
         self,
@@ -47,10 +47,10 @@ class NewObjects:
         self._user = user
 
     async def create(self, objects: Iterable[tuple[Resource, Object]]) -> bool:
-        """Store them in this order; they are consumed. Raises ApiError or StorageError.
+        """Store the objects in order, consuming them. Raises ApiError or StorageError.
 
-        False: another server was quicker with some, or had the time to be. The watch cache is up to
-        date then; the rest may still be missing.
+        Returns False if another server created some of them first, or was given time to. The watch
+        cache is then up to date, and the remaining objects may still be missing.
         """
         rest = iter(objects)
         while some := list(itertools.islice(rest, TRANSACTION_MAX)):
@@ -62,7 +62,7 @@ class NewObjects:
         return True
 
     def give_way(self) -> None:
-        """Another server has begun: let it go on before the next are created here."""
+        """Make the next `create` wait for another server that has already begun bootstrapping."""
         self._gives_way = True
 
     def _puts(self, objects: Iterable[tuple[Resource, Object]]) -> list[Put]:

@@ -1,4 +1,4 @@
-"""What an API server publishes about itself: its client CA and the API groups that it serves.
+"""Objects in which an API server publishes its client CA and the API groups that it serves.
 
 Readiness waits for none of these. Source: kube-apiserver's cluster authentication trust controller,
 its legacy token tracking controller, and the aggregator's automatic registration.
@@ -48,7 +48,7 @@ _OTHER_VERSION_PRIORITIES = {
 
 
 def client_ca(pem: str) -> list[FirstObject]:
-    """The ConfigMap that tells other servers who signs client certificates, if anybody does.
+    """Return the ConfigMap that publishes the client CA to other servers, if there is a CA.
 
     Only certificates are published, because a PEM file may hold a private key as well.
     """
@@ -70,7 +70,7 @@ def token_tracking(now: float) -> FirstObject:
 
 
 def api_services() -> list[FirstObject]:
-    """One for each version of a built-in group, except for the aggregator's own, as upstream.
+    """Return an APIService for each built-in group version except the aggregator's, as upstream.
 
     There is none for metrics.k8s.io, because the manifest of metrics-server creates it.
     """

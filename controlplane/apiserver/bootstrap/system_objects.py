@@ -1,8 +1,8 @@
-"""What every cluster has from the start: roles, system namespaces, the API server's Service.
+"""Creates the objects that every cluster has: roles, system namespaces and the API's Service.
 
-Every server makes what is missing, as soon as the store takes writes. It looks again now and then,
-because people delete things; after roles and bindings it looks only when it starts.
-Source: kube-apiserver's controlplane package.
+Every server creates what is missing as soon as the store accepts writes, and checks periodically in
+case users delete something. Roles and bindings are checked only at startup. Source:
+kube-apiserver's controlplane package.
 """
 
 import asyncio
@@ -54,21 +54,23 @@ Lookup = Callable[[Resource, str, str], KeyValue | None]
 
 @dataclass(frozen=True, slots=True)
 class FirstObject:
-    """One that every cluster has."""
+    """A system object that every cluster must have."""
 
     kind: Kind
     obj: Object
-    """With its namespace, if it has one."""
+    """The object to create, including its namespace if it has one."""
     awaited: bool = True
-    """The server is ready only with it; the others are made in the background."""
+    """Whether the server's readiness waits for this object; if not, it is made in the
+    background.
+    """
     allocates: bool = False
-    """It takes something from others when it is created, such as its address."""
+    """Whether creating the object allocates something, such as a cluster IP."""
     keeps_data: bool = False
-    """The entries of its `data` are restored when the stored ones differ."""
+    """Whether the entries of its `data` are restored when the stored ones differ."""
 
 
 class Bootstrap:
-    """Makes the objects; run it as a task."""
+    """Creates the system objects, and recreates them when they are deleted. Run `run` as a task."""
 
     def __init__(
         self,
@@ -82,7 +84,7 @@ class Bootstrap:
         *,
         interval: float,
     ) -> None:
-        """`interval`: seconds between two looks."""
+        """`interval` is the number of seconds between checks."""
         self._registry = registry
         self._catalogue = catalogue
         self._lookup = lookup
@@ -93,11 +95,11 @@ class Bootstrap:
         self._backoff = backoff
         self._interval = interval
         self.policy_done = asyncio.Event()
-        """Set when the default roles and bindings are there, without which most are refused."""
+        """Set once the default roles and bindings exist; until then most users are denied."""
         self.done = asyncio.Event()
 
     async def run(self) -> None:
-        """Keep creating what is missing; `done` is set when everything is there at first."""
+        """Keep creating missing objects. `done` is set once all awaited objects exist."""
         # The few small objects first: of servers that start together, only the one that creates
         # them goes on at once to the hundreds that follow.
         others_began = not any(map(self._is_missing, self._basics))
@@ -128,7 +130,7 @@ class Bootstrap:
                 await asyncio.sleep(self._backoff.next())
 
     async def ensure(self) -> None:
-        """Make what the server waits for: namespaces first, then what lies in them."""
+        """Create the objects that readiness waits for: namespaces first, then their content."""
         await self._ensure_basics()
         for each in self._objects:
             if each.awaited and each.allocates and self._is_missing(each):
@@ -150,7 +152,7 @@ class Bootstrap:
                 await self._restore_data(each)
 
     async def _restore_data(self, wanted: FirstObject) -> None:
-        """Entries that others have added stay."""
+        """Restore the wanted entries of an object's `data`, keeping entries that others added."""
         resource, data = self._catalogue.of(wanted.kind), wanted.obj["data"]
         found = self._find(wanted)
         if found is None or data.items() <= resource.load(found).get("data", {}).items():
@@ -167,7 +169,7 @@ class Bootstrap:
             log.warning("cannot update %s: %s", meta.key(wanted.obj), error)
 
     async def _make(self, wanted: Sequence[FirstObject]) -> None:
-        """Make what is missing, all at once; if another server was quicker, look again."""
+        """Create the missing objects in a batch, and check again if another server was faster."""
         while missing := list(filter(self._is_missing, wanted)):
             objects = ((self._catalogue.of(each.kind), copy.deepcopy(each.obj)) for each in missing)
             if await self._new.create(objects):
@@ -192,7 +194,7 @@ def namespaces() -> list[FirstObject]:
 
 
 def priority_classes() -> list[FirstObject]:
-    """The classes that the system's own pods have."""
+    """Return the PriorityClasses for system-critical pods."""
     return [
         FirstObject(
             PRIORITY_CLASS,
@@ -213,7 +215,7 @@ def priority_classes() -> list[FirstObject]:
 
 
 def flow_control() -> list[FirstObject]:
-    """Priority levels and the FlowSchemas that lead to them."""
+    """Return the default PriorityLevelConfigurations and FlowSchemas."""
     return [
         FirstObject(kind, obj, awaited=False)
         for kind, specs in (
@@ -225,7 +227,7 @@ def flow_control() -> list[FirstObject]:
 
 
 def storage_classes() -> list[FirstObject]:
-    """The default one on the disk of the pod's node, and one over a folder that all nodes see."""
+    """Return the StorageClasses: the default on the pod's node, and one that all nodes share."""
     return [
         _storage_class("podling-local", own_volumes.LOCAL, volumes.WAIT_FOR_FIRST_CONSUMER, "true"),
         _storage_class("podling-shared", own_volumes.SHARED, "Immediate", "false"),
@@ -244,7 +246,7 @@ def _storage_class(name: str, provisioner: str, mode: str, is_default: str) -> F
 
 
 def service_network(cidr: str) -> FirstObject:
-    """Where the addresses of Services are from."""
+    """Return the ServiceCIDR object for the range of cluster IPs."""
     obj = {"metadata": {"name": SERVICE_NAME}, "spec": {"cidrs": [cidr]}}
     return FirstObject(SERVICE_CIDR, obj, awaited=False)
 

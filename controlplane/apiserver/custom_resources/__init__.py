@@ -1,4 +1,4 @@
-"""What becomes of CustomResourceDefinitions: their kinds are served, and end with them.
+"""Serves the kinds that CustomResourceDefinitions define, and deletes their objects with them.
 
-Every API server does all of this on its own: what it writes, it writes by compare-and-swap.
+Every API server does this independently, and writes by compare-and-swap.
 """

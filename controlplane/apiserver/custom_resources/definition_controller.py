@@ -1,7 +1,7 @@
-"""Gives definitions their names and conditions, and empties those that are being deleted.
+"""Sets the accepted names and conditions of CRDs, and deletes the objects of terminating ones.
 
-All servers work on definitions in the order in which they were written, and wait for the outcome of
-one before they look at the next. So of two that want the same name, all let the same one have it.
+All servers process CRDs one at a time, in the order in which they were written. So when two CRDs
+want the same name, all servers give it to the same one.
 """
 
 import asyncio
@@ -35,21 +35,21 @@ from podling.kube.objects.meta import Object
 log = logging.getLogger(__name__)
 
 HELD_SECONDS = 0.5
-"""Between two looks at objects that their finalizers hold."""
+"""Seconds between checks on custom resources whose deletion waits for finalizers."""
 REFRESH_SECONDS = 10.0
-"""How long the cache may take to show what was just written."""
+"""Seconds that the watch cache may take to show a write."""
 
 
 @dataclass(frozen=True, slots=True)
 class DefinitionDependencies:
-    """What the controller works with."""
+    """The parts of the API server that the CRD controller uses."""
 
     registry: Registry
     storage: Storage
     cache: WatchCache
     catalogue: Catalogue
     user: User
-    """In whose name it writes."""
+    """The user as whom the controller writes."""
     call_webhook: CallWebhook
     new_id: IdSource
     heavy: HeavyWork
@@ -58,7 +58,7 @@ class DefinitionDependencies:
 
 
 class DefinitionController:
-    """Component."""
+    """The component that establishes CRDs and finalizes deleted ones."""
 
     name = "custom-resources"
 
@@ -94,7 +94,9 @@ class DefinitionController:
             await self._until_done(name, self._establish)
 
     async def _until_done(self, name: str, work: Callable[[str], Awaitable[bool]]) -> None:
-        """Repeat it until it returns True; what the server refuses would be refused again."""
+        """Retry `work` until it returns True. A rejected write is logged, since it would fail
+        again.
+        """
         backoff, done = self._backoff(), False
         while not done:
             try:
@@ -140,9 +142,9 @@ class DefinitionController:
         return True
 
     async def _clear(self, crd: Object) -> None:
-        """Remove objects that are older than their definition: they are of an earlier one.
+        """Remove objects that are older than their CRD, left over from an earlier one of that name.
 
-        A server that had not seen its deletion yet may have stored them after it.
+        A server that had not yet seen the earlier CRD's deletion may have stored them afterward.
         """
         prefix = storage_prefix(crd["spec"]["group"], crd["spec"]["names"]["plural"])
         found = (await self._storage.get(self._definitions.storage_key("", meta.name(crd)))).kv
@@ -158,14 +160,16 @@ class DefinitionController:
             await self._cache.reached(revision)
 
     async def _empty(self, name: str) -> None:
-        """Delete all objects of a definition, then let it go."""
+        """Delete all objects of a terminating CRD, then remove its finalizer."""
         try:
             await self._until_done(name, self._is_empty)
         finally:
             self._emptying.discard(name)
 
     async def _is_empty(self, name: str) -> bool:
-        """Delete what is left; True if there was nothing, and the definition was finalized."""
+        """Delete the CRD's remaining objects. Returns True if none was left and it was
+        finalized.
+        """
         await self._cache.refresh(REFRESH_SECONDS)
         call = self._registry.call(self._user)
         for resource in self._served.resources(name)[:1]:

@@ -1,4 +1,4 @@
-"""Keeps the catalogue in step with the definitions in the watch cache."""
+"""Keeps the catalog of served resources in step with the CRDs in the watch cache."""
 
 import logging
 from collections.abc import Callable, Iterable, Sequence
@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 
 NOTHING: Sequence[Resource] = ()
 BUILT_IN_GROUPS = frozenset(kind.group for kind in kinds.BUILT_IN)
-"""No definition adds to them, or replaces what is in them."""
+"""The API groups in which a CRD can neither add nor replace kinds."""
 
 #: Called with the revision and the name of a definition that was written.
 OnWrite = Callable[[int, str], None]
@@ -29,22 +29,22 @@ OnWrite = Callable[[int, str], None]
 
 @dataclass(frozen=True, slots=True)
 class Served:
-    """A definition as it was last seen, and what is served because of it."""
+    """The last seen state of a CRD, and the resources that are served for it."""
 
     revision: int
     described: object = None
-    """What the resources follow from."""
+    """The parts of the CRD from which `resources` were built, to detect changes."""
     resources: Sequence[Resource] = NOTHING
     summary: Object = field(default_factory=dict)
-    """The definition's name, group and accepted names."""
+    """The CRD's name, group and accepted names."""
     names: frozenset[tuple[str, str]] = frozenset()
-    """Its accepted names, each with the group."""
+    """The CRD's accepted names, each paired with its group."""
     waits: bool = False
-    """A name conflict: another definition has one of its names."""
+    """Whether another CRD holds one of the names that this one wants."""
 
 
 class ServedDefinitions:
-    """Implements the watch cache's `Index`."""
+    """An `Index` of the watch cache that adds and removes the resources of CRDs in the catalog."""
 
     def __init__(
         self, catalogue: Catalogue, call_webhook: CallWebhook, new_id: IdSource, on_write: OnWrite
@@ -55,19 +55,19 @@ class ServedDefinitions:
         self._on_write = on_write
         self._served: dict[str, Served] = {}
         self._holders: dict[tuple[str, str], set[str]] = {}
-        """Group and accepted name -> the definitions that have it."""
+        """The CRDs that hold each pair of group and accepted name."""
         self._waiting: dict[str, int] = {}
-        """Name -> revision of the definitions that have a name conflict."""
+        """The revision of each CRD that has a name conflict, by name."""
 
     def load(self, objects: Iterable[Object]) -> None:
-        """Replace everything by these definitions."""
+        """Replace all known CRDs with these."""
         for name in tuple(self._served):
             self._catalogue.replace(self._take(name).resources, ())
         for crd in objects:
             self.put(crd)
 
     def put(self, obj: Object) -> None:
-        """Serve what a definition says now."""
+        """Serve the resources of a new or changed CRD."""
         name, revision = meta.name(obj), int(meta.resource_version(obj))
         old = self._take(name)
         try:
@@ -88,12 +88,12 @@ class ServedDefinitions:
             self._wake()
 
     def remove(self, obj: Object) -> None:
-        """What the definition made is served no more."""
+        """Stop serving the resources of a deleted CRD."""
         self._catalogue.replace(self._take(meta.name(obj)).resources, ())
         self._wake()
 
     def _take(self, name: str) -> Served:
-        """Remove a definition from all indexes, and return what was known of it."""
+        """Remove a CRD from all indexes, and return its last known state."""
         served = self._served.pop(name, Served(0))
         self._waiting.pop(name, None)
         for accepted in served.names:
@@ -103,18 +103,18 @@ class ServedDefinitions:
         return served
 
     def _wake(self) -> None:
-        """Definitions that conflicted with this one may get their names now."""
+        """Requeue the CRDs with a name conflict, since their names may be free now."""
         for name, revision in self._waiting.items():
             self._on_write(revision, name)
 
     def rivals(self, crd: Object) -> list[Object]:
-        """Summaries of the definitions that have one of the names that this one asks for."""
+        """Return summaries of the CRDs that hold one of the names that this CRD requests."""
         wanted = _in_group(crd, crd["spec"]["names"])
         holders = {name for each in wanted for name in self._holders.get(each, ())}
         return [self._served[name].summary for name in holders]
 
     def resources(self, name: str) -> Sequence[Resource]:
-        """What is served because of the definition of that name."""
+        """Return the resources that are served for the named CRD."""
         return self._served[name].resources if name in self._served else NOTHING
 
     def _read(self, crd: Object, revision: int, old: Served) -> Served:
@@ -140,14 +140,14 @@ class ServedDefinitions:
 
 
 def _in_group(crd: Object, names: Object) -> frozenset[tuple[str, str]]:
-    """Those of `names` that two definitions of a group cannot share, each with the group."""
+    """Return the names that must be unique within a group, each paired with the CRD's group."""
     single = (names.get(each) for each in ("plural", "singular", "kind", "listKind"))
     every = (*single, *(names.get("shortNames") or ()))
     return frozenset((crd["spec"]["group"], name) for name in every if name)
 
 
 def _described(crd: Object) -> object:
-    """The generation counts every change of the spec."""
+    """Return a value that changes with a CRD's resources; the generation stands for its spec."""
     status = crd.get("status") or {}
     return (
         meta.uid(crd),

@@ -1,4 +1,4 @@
-"""Discovery and OpenAPI documents, generated from the kinds. Pure.
+"""Discovery and OpenAPI documents, generated from the served kinds. Pure.
 
-May live here: documents that follow from the kinds alone. How they travel belongs into `rest`.
+Serving them over HTTP belongs in `rest`.
 """

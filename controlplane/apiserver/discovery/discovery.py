@@ -33,11 +33,11 @@ class Document:
     content_type: str
     body: bytes
     etag: str
-    """With its quotes."""
+    """The value of the ETag header, including its quotes."""
 
 
 class Discovery:
-    """The documents about what is in a catalogue, each made on its first request."""
+    """Builds the discovery documents of a catalog, each on its first request."""
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
@@ -62,7 +62,7 @@ class Discovery:
         return self._document(path, negotiation.JSON, make)
 
     def paths(self) -> list[str]:
-        """Where there are documents."""
+        """Return the URL paths of all discovery documents."""
         kinds = {resource.kind for resource in self._catalogue}
         versions = {f"/apis/{kind.api_version}" for kind in kinds if kind.group}
         groups = [f"/apis/{group}" for group in self._groups()]
@@ -91,11 +91,13 @@ class Discovery:
         return None
 
     def _groups(self) -> list[str]:
-        """Names of the groups but the legacy one, in the order in which clients try them."""
+        """Return the API groups other than the core group, in the order in which clients try
+        them.
+        """
         return [group for group in self._catalogue.groups() if group]
 
     def _versions(self, group: str) -> list[str]:
-        """The one that clients should prefer first."""
+        """Return the versions of a group, the preferred one first."""
         found = {each.kind.version for each in self._catalogue.in_group(group)}
         return sorted(found, key=versions.priority)
 
@@ -179,7 +181,7 @@ def _resource(resource: Resource) -> Object:
 
 
 def _storage_version_hash(kind: Kind) -> str:
-    """Changes with the version that is stored; storage migrators watch it.
+    """Return the hash of the kind's storage version, which storage migrators watch.
 
     >>> from podling.kube.kinds import POD
     >>> _storage_version_hash(POD)

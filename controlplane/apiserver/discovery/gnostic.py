@@ -1,8 +1,8 @@
-"""OpenAPI v2 as the protobuf message that kubectl requests: gnostic's openapi.v2.Document. Pure.
+"""Encodes OpenAPI v2 as the protobuf message that kubectl requests (openapi.v2.Document). Pure.
 
-A table for each message: member of the JSON document -> how its field is written. What stands under
-a name of its own choice, such as a path, is a list of pairs there; what may be anything is text in
-YAML, for which JSON will do. Source: github.com/google/gnostic-models, openapiv2/OpenAPIv2.proto.
+Each message has a table that maps JSON members to field encoders. Maps with free keys, such as
+paths, become lists of name-value pairs, and free-form values become YAML text, for which JSON is
+used. Source: github.com/google/gnostic-models, openapiv2/OpenAPIv2.proto.
 """
 
 import struct
@@ -20,7 +20,7 @@ _EXTENSION = "x-"
 
 
 def encode(document: Object) -> bytes:
-    """The whole document."""
+    """Encode an OpenAPI v2 document as protobuf."""
     return _message(document, _DOCUMENT)
 
 
@@ -72,7 +72,7 @@ def _parts(number: int, write: _Field) -> _Field:
 
 
 def _named(number: int, write: _Field) -> _Field:
-    """Pairs of a name and a message."""
+    """Return an encoder that writes a map as repeated pairs of a name and a message."""
     return lambda values: b"".join(
         bytes_field(number, bytes_field(1, name.encode()) + bytes_field(2, write(value)))
         for name, value in values.items()
@@ -92,7 +92,7 @@ def _one_or_more(write: _Field) -> _Field:
 
 
 def _parameter(value: Object) -> bytes:
-    """Parameter, of which there are several kinds."""
+    """Encode a body, query or path parameter."""
     if value["in"] == "body":
         return bytes_field(1, bytes_field(1, _message(value, _BODY_PARAMETER)))
     number, table = (3, _QUERY_PARAMETER) if value["in"] == "query" else (4, _PATH_PARAMETER)

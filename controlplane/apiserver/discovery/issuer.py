@@ -1,4 +1,4 @@
-"""What clients need to verify tokens of service accounts: OpenID Connect Discovery 1.0. Pure."""
+"""The OpenID Connect Discovery 1.0 documents for verifying service account tokens. Pure."""
 
 import hashlib
 from collections.abc import Mapping
@@ -13,7 +13,7 @@ KEYS = "/openid/v1/jwks"
 
 
 class IssuerDocuments:
-    """Answers under the two paths of an issuer, if its name is an https URL, as it has to be."""
+    """Serves the issuer's configuration and key set, provided that the issuer is an https URL."""
 
     def __init__(
         self, issuer: str, jwks_uri: str, algorithms: list[str], keys: Mapping[str, Any]

@@ -36,7 +36,7 @@ ROOT = "/openapi/v3"
 ROOT_V2 = "/openapi/v2"
 V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 V2_TYPES = (JSON, V2_PROTOBUF, V2_PROTOBUF.replace("v2.v1", "v2@v1"))
-"""The last is the old name of the second, which kubectl uses."""
+"""The media types of OpenAPI v2. The last is the old name of the second, which kubectl uses."""
 
 _META = "io.k8s.apimachinery.pkg.apis.meta.v1"
 _LIST_META = f"{_META}.ListMeta"
@@ -82,7 +82,7 @@ _OBJECT_OPERATIONS = {
 
 
 class OpenApi:
-    """The documents about what is in a catalogue, each made on its first request."""
+    """Builds the OpenAPI documents of a catalog, each on its first request."""
 
     def __init__(
         self, catalogue: Catalogue, version: str, descriptions: Callable[[], Descriptions] = dict
@@ -99,17 +99,17 @@ class OpenApi:
         self._is_stale = True
 
     def edition(self) -> "Edition":
-        """The documents of the catalogue as it is now.
+        """Return the OpenAPI documents for the current state of the catalog.
 
-        To make all of them takes a tenth of a second, so one other thread may use the edition while
-        the catalogue changes.
+        Building all of them takes a tenth of a second, so one other thread may use the result while
+        the catalog changes.
         """
         if self._is_stale:
             self._edition, self._is_stale = self._next_edition(), False
         return self._edition
 
     def _next_edition(self) -> "Edition":
-        """Keep only the documents of groups that are as they were."""
+        """Start a new edition that reuses the documents of unchanged group versions."""
         groups: dict[str, list[Resource]] = {}
         for resource in self._catalogue:
             groups.setdefault(_group_path(resource.kind), []).append(resource)
@@ -129,19 +129,19 @@ class OpenApi:
         return self.edition().answer(path, accept)
 
     def paths(self) -> list[str]:
-        """Where there are documents."""
+        """Return the URL paths of all OpenAPI documents."""
         return [ROOT_V2, ROOT, *(f"{ROOT}/{group}" for group in self.edition().groups)]
 
 
 @dataclass(frozen=True, slots=True)
 class Edition:
-    """The documents as long as the catalogue stays as it is."""
+    """The OpenAPI documents for one state of the catalog."""
 
     _version: str
     _descriptions: Callable[[], Descriptions]
     groups: Mapping[str, list[Resource]]
     documents: dict[str, Document]
-    """By group; the index has none, and v2 has its media type."""
+    """Built documents by group version. The index has an empty key, and v2 its media type."""
 
     def answer(self, path: str, accept: str) -> Document | None:
         if path == ROOT_V2:
@@ -158,7 +158,7 @@ class Edition:
         return self.documents[group]
 
     def _complete(self) -> None:
-        """Make the documents of all groups, for which the descriptions are read once."""
+        """Build the missing documents of all group versions, loading the descriptions only once."""
         missing = self.groups.keys() - self.documents.keys()
         descriptions = self._descriptions() if missing else {}
         for group in missing:
@@ -221,7 +221,7 @@ class Edition:
 
 
 def _explain(schemas: Object, descriptions: Descriptions) -> None:
-    """Say of types and their fields what they are for, where that is known."""
+    """Add the known descriptions of types and fields to their schemas."""
     for name, one in schemas.items():
         known = descriptions.get(name, {})
         fields = known.get("properties", {})
@@ -239,7 +239,7 @@ def _group_path(kind: Kind) -> str:
 
 
 def _paths(resource: Resource) -> Object:
-    """The paths of a resource's collections and objects."""
+    """Return the OpenAPI path items of a resource's collections and objects."""
     kind = resource.kind
     type_name, list_type = resource.structure.type_name, resource.structure.list_type_name
     namespace = "{namespace}" if kind.namespaced else ""
@@ -254,7 +254,7 @@ def _paths(resource: Resource) -> Object:
 
 
 def _path(kind: Kind, namespace: str, name: str = "", subresource: str = "") -> str:
-    """A path with its placeholders unencoded."""
+    """Return a resource's URL path with unescaped placeholders, such as `{name}`."""
     base = kind.path(namespace and "NAMESPACE", name and "NAME", subresource)
     return base.replace("/NAMESPACE/", f"/{namespace}/").replace("/NAME", f"/{name}")
 
@@ -318,7 +318,7 @@ def _operation(
 
 
 def _with_parameters(operations: Object, kind: Kind, *, named: bool) -> Object:
-    """A path item: its operations, and the parameters that stand in the path."""
+    """Return an OpenAPI path item with its operations and path parameters."""
     names = [*(["namespace"] if kind.namespaced else []), *(["name"] if named else [])]
     placed = [
         {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}

@@ -1,7 +1,8 @@
-"""OpenAPI v2, made of the v3 documents: one document of everything that is served. Pure.
+"""Converts the OpenAPI v3 documents into one OpenAPI v2 document. Pure.
 
-Clients' generators read it, `kubectl explain --output=plaintext-openapiv2`, and kubectl where it
-finds a kind nowhere in v3. Source: the OpenAPI specification 2.0, and kube-openapi's conversion.
+Client generators and `kubectl explain --output=plaintext-openapiv2` read it, and kubectl falls back
+to it for kinds that it does not find in v3. Source: the OpenAPI specification 2.0, and
+kube-openapi's conversion.
 """
 
 from collections.abc import Iterable, Iterator
@@ -15,7 +16,7 @@ _METHODS = frozenset({"get", "put", "post", "delete", "patch"})
 
 
 def swagger(documents: Iterable[Object], version: str) -> Object:
-    """`documents` are those of the group versions."""
+    """Merge the v3 `documents` of all group versions into one v2 document."""
     paths: Object = {}
     definitions: Object = {}
     for document in documents:
@@ -51,7 +52,7 @@ def _operation(operation: Object) -> Object:
 
 
 def _response(response: Object) -> Object:
-    """All media types have the same schema."""
+    """Convert a response to v2, using the schema that all its media types share."""
     content = next(iter(response["content"].values()))
     return {"description": response["description"], "schema": _schema(content["schema"])}
 
@@ -64,13 +65,13 @@ def _bodies(body: Object | None) -> Iterator[Object]:
 
 
 def _parameter(parameter: Object) -> Object:
-    """The schema of a parameter stands in the parameter itself."""
+    """Convert a parameter to v2, where its schema is inlined."""
     shown = {key: value for key, value in parameter.items() if key != "schema"}
     return {**shown, **parameter["schema"]}
 
 
 def _schema(value: Any) -> Any:
-    """A reference may have a description beside it here, and needs no `allOf` around it."""
+    """Convert a schema to v2, where a `$ref` with a description needs no `allOf` wrapper."""
     if isinstance(value, list):
         return [_schema(one) for one in value]
     if not isinstance(value, dict):

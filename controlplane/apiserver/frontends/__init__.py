@@ -1,1 +1,1 @@
-"""The ways into the API server: HTTP, gRPC, and calls from the same process."""
+"""The frontends of the API server: HTTP, gRPC, and calls from the same process."""

@@ -1,9 +1,9 @@
-"""The REST function over HTTPS: a thin adapter around aiohttp.
+"""The HTTPS frontend: a thin adapter between aiohttp and the REST handler.
 
-It identifies the caller by the TLS layer's client certificate, lends the body to be read once it is
-known that the caller may send it, and writes the answer. A stream's pieces go to the transport
-without a task in between (`stream_sink`), so that one event reaches a thousand watchers without a
-thousand tasks. When the peer goes, the task that works for it is cancelled.
+It authenticates the caller, lets the handler read the body once the request is authorized, and
+writes the response. Streamed data goes straight to the transport (`stream_sink`), so one event
+reaches a thousand watchers without waking a thousand tasks. When a client disconnects, the task
+that serves it is canceled.
 """
 
 import asyncio
@@ -42,18 +42,18 @@ KEEP_ALIVE = 120.0
 """Seconds an idle connection is kept: longer than Go's clients keep theirs (90)."""
 
 BACKLOG = 4096
-"""Connections that wait to be accepted; on a shared listener, also while every server is away."""
+"""The listen backlog. On a shared listener it also holds connections while no server runs."""
 
 REQUEST_LINE_MAX = 256 << 10
-"""Bytes: a label selector as long as a command line takes it (128 KiB), percent-encoded in part."""
+"""The longest request line in bytes; it fits a partly percent-encoded selector of 128 KiB."""
 HEADER_MAX = 32 << 10
-"""Bytes: an OIDC token with hundreds of groups."""
+"""The longest header in bytes; it fits an OIDC token with hundreds of groups."""
 PARTS_MAX = 100
-"""Parameters of one query, and segments of one path."""
+"""The most parameters in a query, and the most segments in a path."""
 
 
 class Handle(Protocol):
-    """Answers a request, and reads its body if that is called for."""
+    """The REST handler: it returns the response to a request, and reads the body if needed."""
 
     def __call__(self, request: ApiRequest, body: Body) -> Awaitable[ApiResponse]: ...
 
@@ -64,36 +64,36 @@ Authenticate = Callable[[Mapping[str, Any] | None, str], Awaitable[User]]
 
 @dataclass(frozen=True, slots=True)
 class TlsFiles:
-    """Paths of PEM files."""
+    """The paths of the server's PEM files."""
 
     certificate: str
     key: str
     client_ca: str
-    """Signs the certificates of clients."""
+    """The CA bundle that verifies client certificates."""
 
 
 @dataclass(frozen=True, slots=True)
 class HttpServerConfig:
-    """Where to listen."""
+    """The addresses, TLS files and limits of the HTTP server."""
 
     tls: TlsFiles | None
-    """None: plain HTTP, every caller anonymous."""
+    """With None, the server speaks plain HTTP and has no client certificates."""
     address: str = ""
     """This server's own address; empty for none."""
     port: int = 0
-    """0: a free one."""
+    """The port on `address`; 0 picks a free one."""
     listener_fd: int | None = None
     """A listening socket that was inherited, which other servers listen on too."""
     drain_seconds: float = 5.0
-    """How long requests may take to finish when the server stops."""
+    """Seconds that requests get to finish when the server stops."""
     body_bytes_max: int = 64 << 20
-    """What the bodies of all requests may take together."""
+    """The most bytes that the bodies of all requests in progress may use together."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     timeouts: PeerTimeouts = field(default_factory=PeerTimeouts)
 
 
 def server_context(files: TlsFiles) -> ssl.SSLContext:
-    """Requests client certificates, and serves clients without one, too. Raises OSError."""
+    """Return a TLS context in which client certificates are optional. Raises OSError."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(files.certificate, files.key)
@@ -107,7 +107,7 @@ def server_context(files: TlsFiles) -> ssl.SSLContext:
 
 
 class StatusProtocol(web.RequestHandler):
-    """One connection. What is not valid HTTP gets a Status, and leaves no traceback in the log."""
+    """One HTTP connection. Malformed HTTP gets a Status response and logs no traceback."""
 
     def handle_error(
         self,
@@ -127,7 +127,7 @@ class StatusProtocol(web.RequestHandler):
 
 
 class HttpServer:
-    """Component: serves from `start` to `stop`."""
+    """The HTTP server component, which serves from `start` to `stop`."""
 
     name = "apiserver-http"
 
@@ -149,10 +149,10 @@ class HttpServer:
         self._tunnels = TaskSet("tunnels")
         self._coalescer = WriteCoalescer()
         self.port = 0
-        """Of the own address, once started."""
+        """The port that is bound on the server's own address, once started."""
 
     async def start(self) -> None:
-        """Raises OSError if an address is in use or a file cannot be read."""
+        """Start listening. Raises OSError if an address is in use or a file cannot be read."""
         config = self._config
         server = web.Server(self._serve, handler_cancellation=True)
         protocol = partial(
@@ -186,7 +186,7 @@ class HttpServer:
             acceptor.start()
 
     async def stop(self) -> None:
-        """Take no more connections, let requests finish, close the rest."""
+        """Stop accepting connections, let requests finish, and close the remaining connections."""
         for acceptor in self._acceptors:
             await acceptor.close()
         self._acceptors.clear()
@@ -197,7 +197,7 @@ class HttpServer:
             self._runner = None
 
     def disconnect(self, condition: Callable[[User], bool]) -> None:
-        """Abort the connections, streams included, whose certificate names such a user."""
+        """Abort all connections, streams included, whose certificate's user meets `condition`."""
         server = self._runner.server if self._runner else None
         for connection in server.connections if server else ():
             transport = connection.transport
@@ -228,7 +228,9 @@ class HttpServer:
         return await _stream(request, response, self._coalescer)
 
     async def _identify(self, request: web.BaseRequest) -> tuple[User, errors.ApiError | None]:
-        """The caller, and the answer if its credentials are not good."""
+        """Return the authenticated user, and the error to respond with if the credentials are
+        bad.
+        """
         transport = request.transport
         certificate = transport.get_extra_info("peercert") if transport else None
         authorization = request.headers.get("Authorization", "")
@@ -242,7 +244,7 @@ class HttpServer:
 
 
 def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None) -> ApiRequest:
-    """The request without its body. Raises errors.BadRequest."""
+    """Build the `ApiRequest`, without its body. Raises errors.BadRequest."""
     path, raw_query = request.rel_url.raw_path, request.rel_url.raw_query_string
     if path.count("/") > PARTS_MAX:
         raise errors.BadRequest(f"the path has more than {PARTS_MAX} segments")
@@ -263,7 +265,7 @@ def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None)
 
 
 def _query(raw: str) -> dict[str, str]:
-    """The parameters; of one that is given several times, the first."""
+    """Parse a query string. For a repeated parameter, the first value is used."""
     try:
         pairs = parse_qsl(raw, keep_blank_values=True, max_num_fields=PARTS_MAX)
     except ValueError as error:
@@ -279,7 +281,7 @@ def _protocols(request: web.BaseRequest) -> str:
 
 
 def _upgrade_headers(request: web.BaseRequest) -> dict[str, str]:
-    """What the client says of an upgrade, without its token: that is for this server alone."""
+    """Return the upgrade headers to pass on, without the bearer token meant for this server."""
     passed = http_upgrade.passed(request.headers)
     if protocols := _protocols(request):
         _, passed["sec-websocket-protocol"] = web_socket_tokens.split(protocols)
@@ -301,10 +303,10 @@ def _whole(request: web.BaseRequest, response: ApiResponse) -> web.StreamRespons
 
 
 class WholeResponse(web.StreamResponse):
-    """A body that is there, written with its head.
+    """A response whose complete body is written together with its headers.
 
-    What `web.Response` finds out about cookies, chunks and compression takes longer than parsing
-    the request.
+    It skips the handling of cookies, chunking and compression in `web.Response`, which takes longer
+    than parsing the request.
     """
 
     def __init__(self, response: ApiResponse, *, keep_alive: bool) -> None:

@@ -1,7 +1,8 @@
-"""A `Transport` into an API server of the same process: no sockets, no HTTP, the same bytes.
+"""A client `Transport` that calls an API server in the same process, without sockets or HTTP.
 
-Scheduler and controllers that share a process with their API server use it, and simulations, where
-virtual time and real sockets do not mix. The caller's identity is fixed when it is made.
+It is used by a scheduler and controllers that share a process with their API server, and by
+simulations, where virtual time rules out real sockets. The caller's identity is fixed at
+construction.
 """
 
 import asyncio
@@ -16,7 +17,7 @@ from podling.kube.client.transport import HttpRequest, HttpResponse, TransportEr
 
 
 class InProcessTransport:
-    """Implements podling.kube.client.transport.Transport."""
+    """A client `Transport` that passes requests directly to the REST handler."""
 
     def __init__(self, handle: Callable[[ApiRequest], Awaitable[ApiResponse]], user: User) -> None:
         """`handle` is the API server's REST function; `user` is the caller of every request."""
@@ -79,7 +80,7 @@ class InProcessTransport:
 
 
 class InProcessStream:
-    """Implements podling.kube.client.transport.HttpStream."""
+    """The `HttpStream` of a streaming response from the same process."""
 
     def __init__(
         self, response: ApiResponse, pipe: Pipe, work: "asyncio.Task[None] | None"
@@ -99,7 +100,7 @@ class InProcessStream:
 
 
 async def _read(pipe: Pipe) -> AsyncIterator[bytes]:
-    """Pieces as they come. Raises TransportError if the answer breaks off."""
+    """Yield the chunks of a response as they arrive. Raises TransportError if it is aborted."""
     async for chunk in pipe.chunks():
         yield chunk
     if pipe.broken:

@@ -1,4 +1,4 @@
-"""A sink with a reader at its other end, for frontends that have no socket of their own."""
+"""An in-memory pipe for streamed responses, used by frontends that have no socket."""
 
 import asyncio
 from collections import deque
@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator
 from podling.controlplane.apiserver.request.messages import Stream
 
 HIGH_WATER = 1 << 20
-"""Bytes that may wait for the reader before the writer of a long answer waits."""
+"""The number of unread bytes at which the writer of a long response has to wait."""
 
 
 class Pipe:
-    """Implements `messages.Sink`: one writes, another reads, in the same loop."""
+    """A `messages.Sink` that one task writes and another reads, in the same event loop."""
 
     def __init__(self) -> None:
         self.buffered = 0
@@ -39,13 +39,13 @@ class Pipe:
         self.end()
 
     def end(self) -> None:
-        """Nothing more is written, or the reader is closed."""
+        """Close the pipe, because the writer has finished or the reader is gone."""
         self._ended = True
         self._changed.set()
         self._taken.set()
 
     async def fill(self, stream: Stream) -> None:
-        """Have `stream` write all of it; the pipe is broken if it fails."""
+        """Let `stream` write the whole response. If it fails, the pipe is marked as broken."""
         try:
             await stream(self)
         except BaseException:
@@ -54,7 +54,7 @@ class Pipe:
         self.end()
 
     async def pieces(self) -> AsyncIterator[bytes]:
-        """What was written, a piece for each write."""
+        """Yield the written data, one piece for each write."""
         while await self._wait():
             piece = self._pieces.popleft()
             self.buffered -= len(piece)
@@ -62,7 +62,7 @@ class Pipe:
             yield piece
 
     async def chunks(self) -> AsyncIterator[bytes]:
-        """What was written, each time all that waits."""
+        """Yield the written data, each time joining all pieces that are buffered."""
         while await self._wait():
             chunk = b"".join(self._pieces)
             self._pieces.clear()
@@ -71,7 +71,7 @@ class Pipe:
             yield chunk
 
     async def _wait(self) -> bool:
-        """Until there is something to read; False at the end."""
+        """Wait until there is data to read. Returns False at the end of the stream."""
         while not self._pieces and not self._ended:
             self._changed.clear()
             await self._changed.wait()

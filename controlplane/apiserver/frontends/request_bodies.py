@@ -1,4 +1,4 @@
-"""The bodies of requests as they come over a connection: bounded in size, in time and together."""
+"""Reads request bodies, with limits on their size, their duration and their total memory."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -11,19 +11,20 @@ from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 
 UNCOUNTED = 64 << 10
-"""Bytes of each body that need no budget: requests are counted before their bodies are read. So
-Leases are renewed even when large bodies have taken all there is."""
+"""The bytes of each body that do not count against the budget, since the number of requests is
+limited already. This lets Leases be renewed while large bodies use up the budget.
+"""
 
 
 class BodyBudget:
-    """Bytes that all bodies may have together."""
+    """The number of bytes that all request bodies in progress may use together."""
 
     def __init__(self, bytes_max: int) -> None:
         self.left = bytes_max
 
 
 class BodyShare:
-    """What one body takes of a budget, until the context is left."""
+    """A context manager that holds one body's part of a `BodyBudget`."""
 
     def __init__(self, budget: BodyBudget) -> None:
         self._budget = budget
@@ -37,7 +38,10 @@ class BodyShare:
         self._taken = 0
 
     def grow(self, size: int) -> None:
-        """The body has come to `size` bytes. Raises errors.TooManyRequests if there is no room."""
+        """Account for a body that has grown to `size` bytes.
+
+        Raises errors.TooManyRequests if the budget is used up.
+        """
         more = size - UNCOUNTED - self._taken
         if more <= 0:
             return
@@ -56,10 +60,10 @@ class RequestBody:
         self._idle_seconds = idle_seconds
 
     async def read(self) -> bytes:
-        """All of it.
+        """Read the whole body.
 
-        Raises errors.RequestEntityTooLarge, errors.TooManyRequests if there is no room for it now,
-        and other ApiErrors if it breaks off or is encoded.
+        Raises errors.RequestEntityTooLarge, errors.TooManyRequests if the budget is used up, and
+        other ApiErrors if the body is cut short or has a Content-Encoding.
         """
         request = self._request
         if not request.can_read_body:
@@ -79,7 +83,7 @@ class RequestBody:
         return bytes(body)
 
     async def pieces(self) -> AsyncIterator[bytes]:
-        """As it comes, however large and in whichever encoding."""
+        """Yield the body as it arrives, without limiting its size or encoding."""
         if self._request.can_read_body:
             await self._send_continue()
             while piece := await self._next_piece():
@@ -104,7 +108,7 @@ class RequestBody:
 
 
 def _check_encoding(encoding: str) -> None:
-    """A compressed body would be larger than it is, so none is accepted."""
+    """Reject compressed bodies, which could expand beyond the size limit."""
     if encoding.lower() not in ("", "identity"):
         raise ApiError(
             f"the body of the request is encoded as {encoding!r}, which is not supported",

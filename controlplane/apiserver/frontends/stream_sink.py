@@ -1,9 +1,9 @@
-"""Sinks of streamed responses: each connection gets what came within a moment in one write.
+"""Coalesces the writes of streamed responses, so that each connection gets few, larger ones.
 
-A write to a connection is a TLS record and a system call, some 10 us, and an event that two hundred
-clients watch takes two hundred of them. So what is written waits until the callbacks that are ready
-have run, and after a round of writes until the loop has had as much time for everything else. A
-single event is sent immediately; of many, those that came meanwhile are sent together.
+A write costs a TLS record and a system call, about 10 us, and an event with two hundred watchers
+needs two hundred of them. So data is held until the loop's ready callbacks have run, and after a
+round of writes until the loop has had as much time for other work. A single event is sent
+immediately; in a burst, the events that arrived meanwhile are sent together.
 """
 
 import asyncio
@@ -15,13 +15,13 @@ SLICE = 0.005
 
 
 class WriteCoalescer:
-    """Has sinks flush what they hold; one for all connections of a server."""
+    """Schedules the flushes of all stream sinks of one server."""
 
     def __init__(self) -> None:
         self._waiting: deque[StreamSink] = deque()
         self._scheduled = False
         self._worked = 0.0
-        """Seconds of writing since the last rest."""
+        """Seconds spent writing since the last pause."""
         self._rests_until = 0.0
 
     def add(self, sink: "StreamSink") -> None:
@@ -50,7 +50,7 @@ class WriteCoalescer:
 
 
 class StreamSink:
-    """Implements messages.Sink on a connection."""
+    """A `messages.Sink` that buffers data for one connection until it is flushed."""
 
     def __init__(
         self,
@@ -60,7 +60,9 @@ class StreamSink:
         *,
         chunked: bool,
     ) -> None:
-        """`drain` waits until the transport may be given more; `chunked`: as HTTP/1.1 frames it."""
+        """`drain` waits until the transport accepts more data; `chunked` turns on HTTP/1.1
+        chunks.
+        """
         self._transport = transport
         self._drain = drain
         self._coalescer = coalescer
@@ -82,7 +84,7 @@ class StreamSink:
         self._held_bytes += len(data)
 
     def flush(self) -> None:
-        """Give the connection what is held, as one chunk."""
+        """Write the buffered data to the connection as one chunk."""
         held, size = self._held, self._held_bytes
         if not held:
             return

@@ -1,4 +1,4 @@
-"""A streamed body as messages of a WebSocket: how browsers watch, and read a pod's log.
+"""Sends a streamed response as WebSocket messages, so that browsers can watch and read logs.
 
 Source: k8s.io/apimachinery `pkg/util/httpstream/wsstream`, k8s.io/apiserver `handlers/watch.go`.
 """
@@ -14,11 +14,14 @@ from podling.controlplane.apiserver.request.negotiation import JSON, PROTOBUF
 
 BINARY, BASE64 = "binary.k8s.io", "base64.binary.k8s.io"
 LENGTH_BYTES = 4
-"""Of the prefix of a watch event in protobuf, which a message does not need."""
+"""The size of a protobuf watch event's length prefix, which WebSocket messages leave out."""
 
 
 async def serve(request: web.BaseRequest, response: ApiResponse) -> web.StreamResponse | None:
-    """Until the body or the client ends; None if the request is no WebSocket handshake."""
+    """Stream the response over a WebSocket until it ends or the client closes.
+
+    Returns None if the request is not a suitable WebSocket handshake.
+    """
     assert response.stream is not None
     # Checked first: aiohttp logs the client's protocols, with its token, if none is ours.
     offered = request.headers.get("Sec-WebSocket-Protocol", BINARY)
@@ -40,14 +43,14 @@ async def serve(request: web.BaseRequest, response: ApiResponse) -> web.StreamRe
 
 
 async def _read_until_closed(socket: web.WebSocketResponse, pipe: Pipe) -> None:
-    """Reading is what answers pings, and a request to close."""
+    """Read until the client closes, then abort the pipe. Reading also answers pings."""
     async for _ in socket:
         pass
     pipe.abort()
 
 
 async def _send(socket: web.WebSocketResponse, piece: bytes, content_type: str) -> None:
-    """One event of a watch, whatever the subprotocol is, or a piece of a log."""
+    """Send one watch event, or one piece of a log in the negotiated subprotocol."""
     if content_type.startswith(JSON):
         await socket.send_str(piece.decode())
     elif content_type.startswith(PROTOBUF):

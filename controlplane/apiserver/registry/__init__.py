@@ -1,6 +1,6 @@
-"""The one pipeline that every write of every kind goes through, and its steps.
+"""The write pipeline that every create, update and delete of every kind goes through.
 
-`registry` holds the order; `admission` adds rules over several objects, `write_hooks` takes what is
-common stock, `object_meta`, `patching` and `deletion` decide purely. A rule of one kind belongs
-into `strategies`, not here.
+`registry` defines the order of the steps, and `call` the state of a request. `write_steps` defaults
+and validates, `write_hooks` allocates shared resources, and `object_meta`, `patching` and
+`deletion` are pure rules. Rules for a single kind belong in `strategies`.
 """

@@ -17,39 +17,39 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 
 MANAGER_MAX = 128
-"""Characters of a manager's name."""
+"""The most characters in a field manager name that is derived from a User-Agent."""
 
 
 @dataclass(slots=True)
 class Call:
-    """What one request carries through the pipeline."""
+    """The user, options and warnings of one request on its way through the write pipeline."""
 
     user: User
     now: float
-    """Seconds since 1970 when the request came."""
+    """The Unix time at which the request arrived."""
     options: WriteOptions = field(default_factory=WriteOptions)
     warnings: list[str] = field(default_factory=list)
-    """For people, in `Warning` headers."""
+    """The texts to send in `Warning` headers."""
     agent: str = ""
-    """The client's User-Agent: it names the manager if the request does not."""
+    """The client's User-Agent, which names the field manager if the request does not."""
     applies: bool = False
-    """Server-side apply has decided already who owns which field."""
+    """True for server-side apply, which has already computed `managedFields`."""
     weight: int = 0
-    """How many values the largest of its objects has, or the body: what they cost."""
+    """The number of JSON values in the body or the largest object, as a measure of cost."""
 
     version: Resource | None = None
-    """The version of the request, if it is not the storage version."""
+    """The resource in the request's version, if that is not the storage version."""
     replaces: KeyValue | None = None
-    """What the current attempt at an update replaces."""
+    """The stored value that the current attempt at an update replaces."""
 
     def warn(self, texts: Sequence[str]) -> None:
-        """Say each once, however often the change is tried."""
+        """Add warnings to the response, skipping those that an earlier attempt already added."""
         if texts:
             self.warnings = list(dict.fromkeys((*self.warnings, *texts)))
 
     @property
     def manager(self) -> str:
-        """Who owns what this call changes."""
+        """The field manager that owns the fields which this request changes."""
         return self.options.field_manager or self.agent.partition("/")[0][:MANAGER_MAX]
 
     def context(self) -> WriteContext:

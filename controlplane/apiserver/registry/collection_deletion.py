@@ -1,4 +1,4 @@
-"""Deletes many objects of a kind, several concurrently, because each waits for the store."""
+"""Implements deletecollection: deletes several objects at a time, since each waits on the store."""
 
 from collections.abc import Iterable, Iterator
 
@@ -26,10 +26,10 @@ async def delete_all(
     call: Call,
     turn: Turn,
 ) -> list[bytes]:
-    """What became of each object, in JSON and in order of keys.
+    """Delete the objects, and return the final state of each as JSON, in key order.
 
-    An object that goes meanwhile is no error. The first failure is raised; what is deleted by then
-    stays so.
+    An object that disappears meanwhile is skipped. The first failure is raised, and objects that
+    were deleted by then stay deleted.
     """
     work = _Work(registry, resource, options, call, turn, iter(entries))
     async with TaskSet("deletecollection") as tasks:
@@ -41,7 +41,7 @@ async def delete_all(
 
 
 class _Work:
-    """What all workers share."""
+    """The queue and results that the workers of one deletecollection share."""
 
     def __init__(
         self,

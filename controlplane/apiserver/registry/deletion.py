@@ -1,12 +1,12 @@
-"""What a delete does to an object: remove it, mark it, or nothing. Pure.
+"""Decides what a delete does to an object: remove it, mark it, or nothing. Pure.
 
-    nothing holds the object                              it is removed
-    finalizers, or a grace period (pods)                  it is marked with deletionTimestamp
-    it is marked already                                  a shorter grace shortens, or nothing
+    no finalizers and no grace period        it is removed
+    finalizers, or a grace period (pods)     it is marked with deletionTimestamp
+    already marked                           its grace period may be shortened
 
-A marked object is removed by the request that releases it: an update that empties its
-finalizers, or the node agent's delete with a grace period of 0. Source: the Kubernetes documents
-"Finalizers", "Garbage collection" and k8s.io/apiserver's registry/rest/delete.go.
+A marked object is removed by the request that releases it: an update that empties its finalizers,
+or the kubelet's delete with a grace period of 0. Sources: the Kubernetes documents "Finalizers" and
+"Garbage collection", and k8s.io/apiserver's registry/rest/delete.go.
 """
 
 from dataclasses import dataclass, replace
@@ -24,26 +24,26 @@ ORPHAN_FINALIZER = "orphan"
 
 @dataclass(frozen=True, slots=True)
 class Remove:
-    """Take it out of the store."""
+    """The decision to remove the object from the store."""
 
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """Write this state, and leave the rest to those who hold it."""
+    """The decision to store the object with a `deletionTimestamp`, and remove it later."""
 
     marked: Object
 
 
 @dataclass(frozen=True, slots=True)
 class Keep:
-    """It is as deleted as it can be for now."""
+    """The decision to write nothing, because the object is already marked for deletion."""
 
 
 Deletion = Remove | Mark | Keep
 
 
 def check_preconditions(kind: Kind, obj: Object, options: DeleteOptions) -> None:
-    """Raises errors.Conflict if it is not the object, or not the state, that was meant."""
+    """Raise errors.Conflict if the UID or resourceVersion precondition of a delete fails."""
     for what, wanted, found, became in (
         ("UID", options.uid, meta.uid(obj), "deleted and then recreated"),
         (
@@ -65,7 +65,7 @@ def check_preconditions(kind: Kind, obj: Object, options: DeleteOptions) -> None
 
 
 def orphaning(obj: Object, options: DeleteOptions) -> DeleteOptions:
-    """Options that leave dependents alone, unless an earlier deletion has said otherwise."""
+    """Return options that orphan dependents, unless a foreground deletion is already under way."""
     if FOREGROUND_FINALIZER in meta.finalizers(obj):
         return options
     return replace(options, propagation_policy=ORPHAN)
@@ -80,7 +80,7 @@ def holders(kind: Kind, obj: Object) -> list[str]:
 
 
 def is_finished(kind: Kind, obj: Object) -> bool:
-    """A marked object that nothing holds any more."""
+    """Return whether an object is marked for deletion and has no finalizer or grace period left."""
     return (
         meta.is_deleting(obj)
         and not holders(kind, obj)
@@ -91,9 +91,9 @@ def is_finished(kind: Kind, obj: Object) -> bool:
 def plan_deletion(
     kind: Kind, obj: Object, options: DeleteOptions, *, grace: int, now: float
 ) -> Deletion:
-    """`grace` is what the kind's strategy says of this object and these options, in seconds.
+    """Decide whether a delete removes, marks or keeps the object. May modify `obj`.
 
-    `obj` is the caller's to change.
+    `grace` is the grace period in seconds that the kind's strategy chose.
     """
     metadata = obj["metadata"]
     # The garbage collector does not watch events, so it would never take its finalizer away.
@@ -124,7 +124,7 @@ def plan_deletion(
 
 
 def _shorten(metadata: Object, grace: int, now: float) -> None:
-    """The new period counts from the first delete, but does not end in the past."""
+    """Shorten the grace period. It counts from the first delete, but never ends in the past."""
     end = timestamps.parse_time(metadata["deletionTimestamp"])
     end += grace - metadata["deletionGracePeriodSeconds"]
     if end < now:

@@ -1,4 +1,4 @@
-"""The metadata that the server owns: set at creation, kept through every change. Pure.
+"""Sets the server-owned metadata of new objects, and preserves it on updates. Pure.
 
 Source: the Kubernetes documents "Objects: names and IDs" and the API conventions, section
 "Metadata"; the texts are those of k8s.io/apiserver's registry/rest.
@@ -31,10 +31,10 @@ _KEPT = (
 
 
 def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> None:
-    """Kind, namespace and name in the body agree with the URL; kind and namespace may be omitted.
+    """Check that the body's kind, namespace and name match the URL. Raises errors.BadRequest.
 
-    Without a `name` in the URL the body's stands. A cluster-scoped object loses its namespace.
-    Raises errors.BadRequest.
+    The body may omit kind and namespace, and its name is used if the URL has none. The namespace is
+    removed from a cluster-scoped object.
     """
     api_version, kind_name = obj.get("apiVersion"), obj.get("kind")
     if (api_version or kind.api_version, kind_name or kind.kind) != (kind.api_version, kind.kind):
@@ -58,7 +58,7 @@ def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> N
 
 
 def init_metadata(obj: Object, *, uid: str, now: float, dry_run: bool = False) -> None:
-    """Make a body into a new object: what the server owns is the server's."""
+    """Set the server-owned metadata of a new object, discarding what the client sent for it."""
     metadata = obj["metadata"]
     version = metadata.get("resourceVersion") or "0"
     # Upstream leaves this check to the store, which a dry run never reaches.
@@ -84,7 +84,7 @@ def keep_server_fields(new: Object, old: Object) -> None:
 
 
 def keep_managers(obj: Object, entries: list[Object]) -> None:
-    """Preparing an update takes metadata from the old object; its managers are known already."""
+    """Restore `managedFields` to `entries` if a strategy copied them from the old object."""
     if manager_entries.of(obj) is not entries:
         metadata = {**obj["metadata"], "managedFields": entries}
         if not entries:
@@ -93,7 +93,10 @@ def keep_managers(obj: Object, entries: list[Object]) -> None:
 
 
 def check_version(kind: Kind, new: Object, old: Object, *, is_optional: bool) -> None:
-    """An update names the resourceVersion that it replaces. Raises Conflict or Invalid."""
+    """Check that an update names the resourceVersion that it replaces.
+
+    Raises Conflict if it differs, and Invalid if it is missing but required.
+    """
     given = meta.resource_version(new)
     if given and given != "0":
         if given != meta.resource_version(old):
@@ -106,7 +109,7 @@ def check_version(kind: Kind, new: Object, old: Object, *, is_optional: bool) ->
 
 
 def check_uid(kind: Kind, new: Object, old: Object) -> None:
-    """A body that carries a uid is about that object only. Raises errors.Conflict."""
+    """Raise errors.Conflict if the body has a UID other than the stored object's."""
     uid = meta.uid(new)
     if uid and uid != meta.uid(old):
         raise errors.Conflict(
@@ -120,7 +123,7 @@ def check_uid(kind: Kind, new: Object, old: Object) -> None:
 
 
 def check_no_uid(kind: Kind, obj: Object) -> None:
-    """A body with a uid must not recreate its deleted object. Raises errors.Conflict."""
+    """Raise errors.Conflict if the body has a UID, so that a deleted object is not recreated."""
     if uid := meta.uid(obj):
         text = (
             f"uid mismatch: the provided object specified uid {uid}, "
@@ -148,7 +151,7 @@ def deduplicate_owners(obj: Object) -> list[str]:
 
 
 def finalizer_errors(new: Object, old: Object) -> list[FieldError]:
-    """An object that is being deleted takes no new finalizers."""
+    """Return an error if an update adds finalizers to an object that is being deleted."""
     if not meta.is_deleting(old):
         return []
     added = sorted(set(meta.finalizers(new)) - set(meta.finalizers(old)))

@@ -1,4 +1,4 @@
-"""The body of a PATCH applied to an object. Pure."""
+"""Applies the body of a PATCH request to an object. Pure."""
 
 from typing import Any, NamedTuple
 
@@ -25,7 +25,7 @@ class Patch(NamedTuple):
 
 
 def decode(patch_type: PatchType, body: bytes) -> Patch:
-    """Raises errors.BadRequest."""
+    """Parse the body of a PATCH. Raises errors.BadRequest."""
     try:
         return Patch(patch_type, *strict_json.loads(body))
     except ValueError as error:
@@ -33,10 +33,10 @@ def decode(patch_type: PatchType, body: bytes) -> Patch:
 
 
 def apply(kind: Kind, patch: Patch, doc: Object, type_name: str) -> Object:
-    """The patched object, which shares nothing with `doc` or `patch`.
+    """Return the patched object, which shares nothing with `doc` or `patch`.
 
-    Raises errors.BadRequest for a patch that is none, and a 422 for one that does not fit or that
-    would make too much of the object.
+    Raises errors.BadRequest for a malformed patch, and a 422 error for one that does not apply or
+    would make the object too large.
     """
     expected = list if patch.patch_type is PatchType.JSON_PATCH else dict
     if not isinstance(patch.value, expected):

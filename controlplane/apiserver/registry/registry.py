@@ -1,18 +1,17 @@
-"""The one pipeline that every write of every kind goes through.
+"""The write pipeline that every create, update and delete of every kind goes through.
 
-    create   identity -> default, managers -> mutate -> default -> prepare -> validate -> reserve
-             -> store
-    update   read -> change -> the same -> no-op? -> compare-and-swap, again on a conflict
+    create   check identity -> default, managedFields -> mutating admission -> default
+             -> prepare -> validate -> validating admission -> allocate -> store
+    update   read -> change -> similar steps -> skip a no-op -> compare-and-swap, with retries
     delete   read -> check -> plan -> remove, mark or keep, by compare-and-swap
 
-A `change` is a function from the old object to the new one: the body of a PUT, a patch applied, a
-binding merged. For every attempt it runs again on the newest state, as does everything after it. A
-write whose outcome the store does not know is not repeated.
+A `change` is a function from the old object to the new one: it returns the body of a PUT, applies a
+patch, or merges a binding. Each attempt runs it and all later steps again on the newest state. A
+write whose outcome is unknown is not repeated.
 
-The first attempt at an update or a delete takes the object from the watch cache, which saves a
-round of the replicas. It may be old. That shows where it matters: compare-and-swap fails, and then
-returns what is newest; neither an error nor "nothing to do" is concluded from it, but from what
-the store returns. (As kube-apiserver's GuaranteedUpdate does.)
+The first attempt at an update or delete reads the object from the watch cache, which saves a quorum
+read. If that copy is stale, compare-and-swap fails and returns the newest state. Errors and no-ops
+are confirmed against the store, as in kube-apiserver's GuaranteedUpdate.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -47,11 +46,13 @@ from podling.kube.objects.meta import Object
 from podling.kube.patches import managed_fields
 
 ATTEMPTS = 1000
-"""Of a change that loses races. Clients do not retry a patch: upstream tries until its timeout."""
+"""The most attempts at a write that conflicts with others. It is high because clients do not retry
+a patch; upstream retries until its timeout.
+"""
 SELF = "kube-apiserver"
-"""The manager of what the server writes on its own."""
+"""The field manager of the server's own writes."""
 NAME_ATTEMPTS = 8
-"""How many names are drawn for one object."""
+"""The most names that are generated for one object with `generateName`."""
 
 _NO_HOOK = NoHook()
 
@@ -67,16 +68,18 @@ Change = Callable[[Object], Object]
 
 @dataclass(frozen=True, slots=True)
 class Deleted:
-    """What became of a delete."""
+    """The result of a delete."""
 
     obj: Object
-    """Its last state, or the state in which it waits for those who hold it."""
+    """The object's last state, or the state in which it waits for finalizers or its grace
+    period.
+    """
     gone: bool
 
 
 @dataclass(frozen=True, slots=True)
 class RegistryDependencies:
-    """What the registry works with."""
+    """The parts of the API server that the registry uses."""
 
     storage: Storage
     admission: AdmissionChain
@@ -104,12 +107,12 @@ class Registry:
         return Call(user, self._dependencies.clock(), options or WriteOptions(), agent=agent)
 
     async def admit(self, admission: Admission) -> None:
-        """Run all plug-ins on a request that stores nothing."""
+        """Run mutating and validating admission, with no step between them."""
         await self._admission.mutate(admission)
         await self._admission.validate(admission)
 
     async def get(self, resource: Resource, namespace: str, name: str) -> KeyValue:
-        """The object as the store holds it now."""
+        """Read the object's current value from the store. Raises errors.NotFound."""
         found = (await self._storage.get(resource.storage_key(namespace, name))).kv
         if found is None:
             raise errors.NotFound(kind=resource.kind, name=name)
@@ -159,12 +162,12 @@ class Registry:
         *,
         subresource: str = "",
     ) -> Object:
-        """Change an object; without any difference nothing is written.
+        """Update an object with `change`. Nothing is written if the result equals the stored state.
 
-        The changes of `binding` and `finalize` have checked themselves what they do.
+        For the `binding` and `finalize` subresources, `change` does its own validation.
 
-        `change` returns a new object each time. If that carries another resourceVersion than it
-        was given, its author has seen an older state: a conflict. Without one it may replace any.
+        `change` must return a new object each time. A result with a different resourceVersion than
+        the stored one is a conflict; a result without one may replace any version.
         """
         kv, newest = await self._begin(resource, namespace, name, dry_run=call.options.dry_run)
         for _ in range(ATTEMPTS):
@@ -203,7 +206,7 @@ class Registry:
     async def _begin(
         self, resource: Resource, namespace: str, name: str, *, dry_run: bool
     ) -> tuple[KeyValue, bool]:
-        """What a first attempt works on, and whether that is surely the newest state."""
+        """Return the value for a first attempt, and whether it is known to be the newest."""
         # A dry run is never put to the test, and what a hook reserves is not for trying.
         if not dry_run and resource.kind not in self._dependencies.hooks:
             found = self._dependencies.cached(resource, namespace, name)
@@ -239,7 +242,7 @@ class Registry:
     async def _replace(
         self, resource: Resource, kv: KeyValue, new: Object, admission: Admission, call: Call
     ) -> WriteResult:
-        """Store the new state, or remove what was only waiting for this change."""
+        """Store the new state, or remove a terminating object whose last finalizer is now gone."""
         if admission.old is not None and deletion.is_finished(resource.kind, new):
             return await self._remove(resource, kv, admission.old, dry_run=call.options.dry_run)
         return await self._store(resource, new, admission, call, kv)
@@ -247,7 +250,7 @@ class Registry:
     async def delete(
         self, resource: Resource, namespace: str, name: str, options: DeleteOptions, call: Call
     ) -> Deleted:
-        """Delete an object, or mark it for those who hold it."""
+        """Remove an object, or mark it for deletion if it has finalizers or a grace period."""
         kv, newest = await self._begin(resource, namespace, name, dry_run=options.dry_run)
         for _ in range(ATTEMPTS):
             old = await self._load(resource, kv)
@@ -318,7 +321,9 @@ class Registry:
         call: Call,
         kv: KeyValue | None = None,
     ) -> WriteResult:
-        """Compare-and-swap `obj` in the place of `kv`, or of nothing."""
+        """Allocate, charge quota and store `obj` by compare-and-swap against `kv` (None to
+        create).
+        """
         old, quota, dry_run = admission.old, self._dependencies.quota, call.options.dry_run
         reservation = await self._hook(resource).reserve(obj, old, dry_run=dry_run)
         key = resource.storage_key(meta.namespace(obj), meta.name(obj))

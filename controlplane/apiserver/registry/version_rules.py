@@ -1,7 +1,7 @@
-"""What is done in the version of the writer: who owns which field, and validation by its own rules.
+"""Runs validation and field management in the API version of the request.
 
-The pipeline works on objects in the version that is stored. Where definitions say what each version
-demands, they are checked in the version of the request. Pure but for a webhook.
+The pipeline works on objects in the storage version, but a CRD's rules are checked in the version
+that the client used. Pure, except that conversion may call a webhook.
 """
 
 import copy
@@ -18,9 +18,9 @@ from podling.kube.patches.field_sets import EMPTY
 def validate(
     strategy: Strategy, new: Object, old: Object | None, version: Resource | None
 ) -> list[FieldError]:
-    """What is wrong with a new object, or with an update of `old`.
+    """Return the validation errors of a new object, or of an update of `old`.
 
-    `strategy` is that of the stored version, `version` the client's, if it is another one.
+    `strategy` belongs to the storage version; `version` is the client's, if it differs.
     """
     if version is None or version.conversion is None:
         return strategy.validate(new) if old is None else strategy.validate_update(new, old)
@@ -34,10 +34,10 @@ def validate(
 def update_errors(
     strategy: Strategy, new: Object, old: Object, version: Resource | None, subresource: str
 ) -> list[FieldError]:
-    """What is wrong with an update through a subresource, or "" for the object itself.
+    """Return the validation errors of an update; `subresource` is "" for the object itself.
 
-    What would be wrong with an update that changes nothing does not count: an object that an
-    earlier release accepted can still be labeled, finalized, given a status, and corrected.
+    Errors that the stored object already has are ignored, so that an object accepted by an earlier
+    release can still be labeled, finalized, given a status, and corrected.
     """
     errors = _update_errors(strategy, new, old, version, subresource)
     if not errors or not strategy.tolerates_stored_errors or subresource in strategy.parts:
@@ -60,7 +60,7 @@ def _update_errors(
 def _validate_status(
     strategy: Strategy, new: Object, old: Object, version: Resource | None
 ) -> list[FieldError]:
-    """What is wrong with a write to `/status`."""
+    """Return the validation errors of a write to `/status`."""
     if version is None or version.conversion is None or not version.conversion.validates_alone:
         return strategy.validate_status(new, old)
     return version.strategy.validate_status(*_converted(version, new, old))
@@ -69,7 +69,7 @@ def _validate_status(
 def manage(
     version: Resource, old: Object | None, new: Object, manager: str, now: str, subresource: str
 ) -> Object:
-    """`managed_fields.update` of stored objects, with the fields named as `version` names them."""
+    """Update the `managedFields` of a stored object, using the field names of `version`."""
     before, after = (
         (None, *_converted(version, new)) if old is None else _converted(version, old, new)
     )

@@ -1,9 +1,8 @@
-"""What must be taken from a common stock before an object is stored, and given back after.
+"""Hooks that allocate cluster IPs and node ports around a write.
 
-Most kinds need nothing; a Service needs an address. A hook is called before every write of its kind
-that is about to be stored, and returns a reservation, committed if the write happened and rolled
-back if it did not. If the outcome is unknown, the reservation is left alone: an address too many is
-found and freed later, an address given twice is a fault.
+A hook runs just before an object of its kind is stored, and returns a reservation. That is
+committed if the write happened and rolled back if it did not. If the outcome is unknown, the
+reservation stays: a leaked address is freed later, but one allocated twice would be a fault.
 """
 
 from collections.abc import Sequence
@@ -13,26 +12,26 @@ from podling.kube.objects.meta import Object
 
 
 class Reservation(Protocol):
-    """What was taken for one write."""
+    """The resources that were allocated for one write."""
 
     async def commit(self) -> None:
-        """The write happened."""
+        """Confirm the allocation after the write succeeded."""
 
     async def rollback(self) -> None:
-        """The write did not happen."""
+        """Undo the allocation after the write failed."""
 
 
 class WriteHook(Protocol):
-    """Runs after validation, right before the store."""
+    """Allocates resources for an object after validation, just before it is stored."""
 
     async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
-        """Take what `new` needs and write it into `new`; `old` is None for a creation.
+        """Allocate what `new` needs and record it in `new`. `old` is None for a create.
 
         Raises an ApiError if it is not available. A dry run allocates nothing.
         """
 
     async def released(self, old: Object) -> None:
-        """The object is gone: what it held is free."""
+        """Free the resources of an object that was removed."""
 
 
 class Nothing:
@@ -53,7 +52,7 @@ class NoHook:
 
 
 class Hooks:
-    """Several hooks as one: what the first has taken is given back if a later one fails."""
+    """Combines several hooks. Earlier reservations are rolled back if a later hook fails."""
 
     def __init__(self, *hooks: WriteHook) -> None:
         self._hooks = hooks

@@ -18,11 +18,13 @@ from podling.kube.patches import managed_fields, manager_entries
 from podling.kube.patches.field_sets import EMPTY
 
 STATUS_WRITES = ("status", "binding")
-"""Subresources that leave the author's part of an object alone."""
+"""The subresources whose writes do not change the user-authored part of an object."""
 
 
 def finish_create(resource: Resource, obj: Object, call: Call) -> None:
-    """What follows admission. Raises errors.Invalid."""
+    """Default, prepare and validate a new object after mutating admission. Raises
+    errors.Invalid.
+    """
     kind, strategy = resource.kind, resource.strategy
     strategy.default(obj)
     strategy.prepare_create(obj, call.context())
@@ -36,7 +38,7 @@ def finish_create(resource: Resource, obj: Object, call: Call) -> None:
 def finish_update(
     kind: Kind, strategy: Strategy, new: Object, old: Object, call: Call, subresource: str
 ) -> None:
-    """What follows admission. Raises errors.Invalid."""
+    """Prepare and validate an update after mutating admission. Raises errors.Invalid."""
     entries = manager_entries.of(new)
     if subresource == "status":
         strategy.prepare_status(new, old, call.context())
@@ -52,7 +54,7 @@ def finish_update(
 
 
 def _reject_or_warn(kind: Kind, name: str, found: list[FieldError], call: Call) -> None:
-    """Warn of what is tolerated. Raises errors.Invalid for the rest."""
+    """Raise errors.Invalid for the errors in `found`; tolerated ones only become warnings."""
     if found:
         _raise_invalid(kind, name, [error for error in found if error.reason != TOLERATED])
         call.warn([error.message for error in found])
@@ -61,9 +63,9 @@ def _reject_or_warn(kind: Kind, name: str, found: list[FieldError], call: Call) 
 def manage(
     resource: Resource, new: Object, old: Object | None, call: Call, subresource: str
 ) -> Object:
-    """The new state with its defaults and its `managedFields`.
+    """Apply defaults to the new state, and update its `managedFields`.
 
-    What admission and the strategy change after this has no manager, nor has a binding.
+    Later changes by admission or the strategy have no field manager, and neither has a binding.
     """
     call.warn(object_meta.deduplicate_owners(new))
     resource.strategy.default(new)
@@ -85,7 +87,10 @@ def _raise_invalid(kind: Kind, name: str, wrong: list[FieldError]) -> None:
 
 
 def dump(kind: Kind, obj: Object, kv: KeyValue | None, values_max: int) -> bytes:
-    """What is stored in the place of `kv`. Raises errors.BadRequest or errors.Invalid."""
+    """Encode the object that replaces `kv`, and limit its number of JSON values.
+
+    Raises errors.BadRequest or errors.Invalid.
+    """
     try:
         value = encoded.dump(obj)
     except (TypeError, ValueError) as error:

@@ -1,6 +1,5 @@
-"""What a request says: pure from the first byte to the last.
+"""Parses API requests. Pure.
 
-A request line becomes a `routes.Route`, query and body become `options` and an object. May live
-here: readings of what clients send.
-Must not: anything that looks at the store, the cache or another object.
+The request line becomes a `routes.Route`, and the query and body become `options` and an object.
+Nothing here looks at the store, the cache or other objects.
 """

@@ -1,4 +1,4 @@
-"""The body of a request into an object: JSON, YAML or Kubernetes' protobuf. Pure."""
+"""Decodes a request body from JSON, YAML or Kubernetes protobuf. Pure."""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -12,23 +12,23 @@ from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 MAX_BODY = 3 << 20
-"""Bytes; kube-apiserver's limit."""
+"""The largest request body in bytes, as in kube-apiserver."""
 _BYTES_OF_A_VALUE = {negotiation.YAML: 4, negotiation.PROTOBUF: 16}
-"""For media types whose values cannot be counted before they are read."""
+"""Estimated bytes per value, for media types whose values cannot be counted before parsing."""
 
 
 class Decoded(NamedTuple):
-    """A body, and what a parser would have silently ignored."""
+    """A decoded body, with the duplicate fields that a parser would silently ignore."""
 
     obj: Object
     duplicates: Sequence[str]
     """The warnings or errors for fields that occur more than once."""
     weight: int
-    """How many values there are in it, at most."""
+    """An upper bound on the number of JSON values in the body."""
 
 
 def weigh(content_type: str, body: bytes) -> int:
-    """What it costs to read a body, in values of JSON."""
+    """Estimate the cost of decoding a body, as a number of JSON values."""
     size = _BYTES_OF_A_VALUE.get(negotiation.media_type(content_type))
     return len(body) // size if size else strict_json.weigh(body)
 

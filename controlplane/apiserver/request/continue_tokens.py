@@ -1,11 +1,11 @@
-"""Where the next page of a list begins. Pure.
+"""Encodes and decodes the continue tokens of paginated lists. Pure.
 
 A token is opaque to clients. It holds the revision of the whole list and the first key that has not
-been shown, relative to the range that is listed:
+been returned, relative to the listed range:
 
-    {"v": "meta.k8s.io/v1", "rv": 42, "start": "default/web-1\\u0000"}   as base64
+    {"v": "meta.k8s.io/v1", "rv": 42, "start": "default/web-1"}   as base64
 
-Revision -1 marks a list that continues in the present, because the revision it began with is
+Revision -1 marks a list that continues at the current revision, because its original revision was
 compacted. Source: k8s.io/apiserver's storage/continue.go.
 """
 
@@ -24,18 +24,18 @@ INCONSISTENT = -1
 class Position(NamedTuple):
     revision: int
     start: bytes
-    """A whole key."""
+    """The full storage key at which the next page starts."""
 
 
 def encode(position: Position, prefix: bytes) -> str:
-    """`prefix` is the listed range, with which the start begins."""
+    """Return the continue token for a position. `prefix` is the key prefix of the listed range."""
     start = position.start.removeprefix(prefix).decode()
     text = orjson.dumps({"v": VERSION, "rv": position.revision, "start": start})
     return base64.urlsafe_b64encode(text).decode().rstrip("=")
 
 
 def decode(token: str, prefix: bytes) -> Position:
-    """Raises errors.BadRequest."""
+    """Return the position in a continue token. Raises errors.BadRequest."""
     try:
         padded = token + "=" * (-len(token) % 4)
         content = orjson.loads(base64.b64decode(padded, altchars=b"-_", validate=True))
@@ -50,7 +50,7 @@ def decode(token: str, prefix: bytes) -> Position:
 
 
 class ContinueExpired(errors.Expired):
-    """The revision of a token is compacted; `token` continues in the present instead."""
+    """A continue token's revision was compacted; `token` continues at the current one instead."""
 
     def __init__(self, token: str) -> None:
         super().__init__(

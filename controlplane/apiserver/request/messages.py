@@ -1,7 +1,7 @@
-"""A request to the API server and its answer, without HTTP.
+"""API requests and responses, independent of HTTP.
 
-The whole REST frontend is one function over these two; an HTTP server and an in-process transport
-are thin adapters around it.
+The REST handler is one function from a request to a response. The HTTP server and the in-process
+transport are thin adapters around it.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
@@ -19,41 +19,41 @@ if TYPE_CHECKING:
 
 
 class ApiRequest(Struct, frozen=True):
-    """One request of a caller who has been identified."""
+    """One request from an authenticated or anonymous user."""
 
     method: str
-    """Upper case."""
+    """The HTTP method, in uppercase."""
     path: str
-    """Absolute, percent-encoded, without the query."""
+    """The absolute, percent-encoded path, without the query."""
     query: Mapping[str, str] = field(default_factory=dict)
-    """Decoded; of a parameter given several times, the first."""
+    """The decoded query parameters; for a repeated parameter, its first value."""
     headers: Mapping[str, str] = field(default_factory=dict)
-    """Names in lower case."""
+    """The request headers, with lowercase names."""
     body: bytes = b""
     user: User = ANONYMOUS_USER
     impersonated: User | None = None
     """The user to impersonate; None: no impersonation."""
     raw_query: str = ""
-    """Percent-encoded, for what may be given several times."""
+    """The percent-encoded query, for parameters that may be repeated."""
     refusal: ApiError | None = None
-    """The whole answer: the caller's credentials are not good."""
+    """The error to respond with, if the caller's credentials are invalid."""
 
     def header(self, name: str) -> str:
         return self.headers.get(name, "")
 
 
 class Body(Protocol):
-    """The body of a request that has yet to come. Both raise ApiError if it breaks off."""
+    """A request body that has not been read yet. Both methods raise ApiError if it is cut short."""
 
     async def read(self) -> bytes:
-        """All of it. Raises ApiError for more than an object may have, too."""
+        """Read the whole body. Raises ApiError if it is larger than an object may be."""
 
     def pieces(self) -> AsyncIterator[bytes]:
-        """As it comes, for a caller that forwards it."""
+        """Yield the body as it arrives, for a caller that forwards it."""
 
 
 class Sink(Protocol):
-    """Where the body of an answer goes that is written while it is made."""
+    """The destination of a response body that is streamed while it is produced."""
 
     @property
     def buffered(self) -> int:
@@ -66,7 +66,7 @@ class Sink(Protocol):
         """Wait until the peer has taken enough that more may be written."""
 
     def abort(self) -> None:
-        """Break the connection, so that the peer knows that the answer is not complete."""
+        """Abort the connection, so that the client knows that the response is incomplete."""
 
 
 #: Writes a body into a sink and returns when it is complete. It is cancelled when the peer goes.
@@ -77,23 +77,24 @@ Tunnel = Callable[["Connection"], Coroutine[Any, Any, None]]
 
 
 class ApiResponse(Struct, frozen=True):
-    """One answer: `body`, or a `stream` that writes it."""
+    """One response, with either a complete `body` or a `stream` that writes it."""
 
     status: int
     body: bytes = b""
     content_type: str = JSON
     headers: Mapping[str, str] = field(default_factory=dict)
-    """Besides Content-Type and what frames the body. Several warnings are one header, joined with
-    commas (RFC 9110, section 5.3)."""
+    """Headers other than Content-Type and those that frame the body. Several warnings are joined
+    with commas into one header (RFC 9110, section 5.3).
+    """
     stream: Stream | None = None
     web_socket: bool = False
     """`stream` goes through a WebSocket, if the client asks for one."""
     cookies: tuple[str, ...] = ()
     """Values of `Set-Cookie`, which cannot be joined."""
     tunnel: Tunnel | None = None
-    """Of status 101: who gets the connection once the head of the answer is written."""
+    """For status 101, the function that takes over the connection once the headers are written."""
     negotiated: str = ""
-    """The media type in which a `body` of JSON is sent; empty: the best for a plain object."""
+    """The media type to convert a JSON `body` to; empty picks the best for a plain object."""
 
 
 def json_response(

@@ -1,10 +1,10 @@
-"""Which form of an object a client reads and writes: Accept and Content-Type. Pure.
+"""Content negotiation: the Accept and Content-Type headers. Pure.
 
-An Accept header is a list of clauses, each a media type with parameters that may request a
-transformation, for example `application/json;as=Table;v=v1;g=meta.k8s.io`. The first clause that
-can be served wins, higher `q` first; but protobuf is only written for clients that take nothing
-else, because objects are kept as JSON. Source: k8s.io/apiserver `handlers/negotiation`; the types
-of discovery are in the Kubernetes document "Kubernetes API concepts: aggregated discovery".
+An Accept header is a list of media types whose parameters may request a transformation, for example
+`application/json;as=Table;v=v1;g=meta.k8s.io`. The first that can be served wins, with higher `q`
+first. Protobuf is written only for clients that accept nothing else, because objects are kept as
+JSON. Sources: k8s.io/apiserver `handlers/negotiation`, and the Kubernetes document "Kubernetes API
+concepts: aggregated discovery".
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,15 +19,16 @@ YAML = "application/yaml"
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 
 OBJECT_TYPES = (JSON, YAML, PROTOBUF)
-"""What objects and lists are written as; custom resources have no protobuf messages, and a watch
-has no frames in YAML."""
+"""The media types of objects and lists. Custom resources have no protobuf form, and watches have no
+YAML form.
+"""
 
 META_GROUP = "meta.k8s.io"
 DISCOVERY_GROUP = "apidiscovery.k8s.io"
 
 
 class Shape(Enum):
-    """What is made of an object before it is written out; the value is the `as` parameter."""
+    """A transformation of the response, such as Table. The value is Accept's `as` parameter."""
 
     PLAIN = ""
     TABLE = "Table"
@@ -45,7 +46,7 @@ _SHAPE_VERSIONS = {
 }
 
 _WITHOUT_PROTOBUF = (Shape.TABLE, Shape.DISCOVERY)
-"""Tables have no messages upstream, and every client reads this form of discovery as JSON."""
+"""The shapes without protobuf: upstream has none for Table, and clients read discovery as JSON."""
 
 ONLY_PLAIN = frozenset({Shape.PLAIN})
 OBJECT_SHAPES = frozenset({Shape.PLAIN, Shape.TABLE, Shape.PARTIAL, Shape.PARTIAL_LIST})
@@ -54,15 +55,18 @@ DISCOVERY_SHAPES = frozenset({Shape.PLAIN, Shape.DISCOVERY})
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """The form of a response."""
+    """The negotiated media type and shape of a response."""
 
     media_type: str
     shape: Shape = Shape.PLAIN
     version: str = ""
-    """Version of the shape's group: `v1` of `meta.k8s.io`, say."""
+    """The version of the shape's API group, such as `v1` of `meta.k8s.io`."""
     untyped_items: bool = False
-    """Of a PartialObjectMetadataList in JSON for a client that prefers protobuf: as there, items
-    have no kind and apiVersion, and so equal what the client gets one by one."""
+    """Whether the items of a PartialObjectMetadataList omit kind and apiVersion.
+
+    This is set for a client that prefers protobuf but gets JSON, so that the items equal what it
+    gets one by one.
+    """
 
     @property
     def content_type(self) -> str:
@@ -78,7 +82,7 @@ class Accepted:
 
 
 class PatchType(StrEnum):
-    """The languages of a PATCH body; the value is the Content-Type."""
+    """The patch formats; each value is the Content-Type."""
 
     JSON_PATCH = "application/json-patch+json"
     MERGE = "application/merge-patch+json"
@@ -101,10 +105,10 @@ def negotiate(
     *,
     has_message: bool = True,
 ) -> Accepted:
-    """The best form that the client takes and the caller can write.
+    """Choose the best response format that the client accepts. Raises errors.NotAcceptable.
 
-    `media_types` are what the caller can write, its favourite first. Of a kind without a protobuf
-    message only the metadata comes in protobuf. Raises errors.NotAcceptable.
+    `media_types` are those that the caller can write, in order of preference. For a kind without a
+    protobuf message, only the metadata is available as protobuf.
     """
     if not accept.strip():
         return Accepted(media_types[0])
@@ -138,7 +142,7 @@ def body_type(content_type: str) -> str:
 
 
 def patch_type(content_type: str, supported: Iterable[PatchType]) -> PatchType:
-    """The language of a PATCH body. Raises errors.UnsupportedMediaType naming `supported`."""
+    """Return the patch format of a Content-Type. Raises errors.UnsupportedMediaType."""
     given = media_type(content_type)
     for candidate in supported:
         if candidate == given:

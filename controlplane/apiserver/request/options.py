@@ -1,7 +1,7 @@
-"""The options of a request, from its query and its body. Pure.
+"""Parses the options of a request from its query and body. Pure.
 
-Names and rules are those of the types CreateOptions, UpdateOptions, PatchOptions, DeleteOptions and
-ListOptions of meta/v1; what breaks a rule is a 422 that names the parameter.
+Names and rules are those of CreateOptions, UpdateOptions, PatchOptions, DeleteOptions and
+ListOptions in meta/v1. An invalid option gets a 422 response that names the parameter.
 """
 
 from collections.abc import Mapping, Sequence
@@ -25,34 +25,34 @@ _MATCH_AND_CONTINUE = f"{_MATCH} is forbidden when continue is provided"
 
 
 class WriteOptions(Struct, frozen=True):
-    """How something is created or changed."""
+    """The options of a create, update or patch."""
 
     dry_run: bool = False
-    """Go through everything, and store nothing."""
+    """Run every step of the write, but store nothing."""
     field_validation: str = WARN
-    """What unknown and duplicate fields are: an error, a warning, or nothing."""
+    """Whether unknown and duplicate fields are rejected, warned about, or ignored."""
     field_manager: str = ""
-    """Who writes, in `metadata.managedFields`; empty: the client did not say."""
+    """The manager name for `metadata.managedFields`; empty if the client gave none."""
     force: bool = False
     """Server-side apply takes over fields of other managers."""
 
 
 @dataclass(frozen=True, slots=True)
 class DeleteOptions:
-    """How something is deleted."""
+    """The options of a delete."""
 
     dry_run: bool = False
     grace_period_seconds: int | None = None
-    """None: as the object itself says."""
+    """The grace period; None uses the object's own."""
     propagation_policy: str = ""
-    """What becomes of what it owns; empty: the default, which is Background."""
+    """The policy for deleting dependents; empty means the default, Background."""
     uid: str = ""
     """Delete only the object with this uid."""
     resource_version: str = ""
-    """Delete only the object in this state."""
+    """Delete the object only if it has this resourceVersion."""
 
     def as_object(self) -> Object:
-        """For strategies, which read DeleteOptions as clients write them."""
+        """Return the grace period as a DeleteOptions object, the form that strategies read."""
         if self.grace_period_seconds is None:
             return {}
         return {"gracePeriodSeconds": self.grace_period_seconds}
@@ -60,7 +60,7 @@ class DeleteOptions:
 
 @dataclass(frozen=True, slots=True)
 class ListOptions:
-    """What a list or a watch is about."""
+    """The options of a list or watch."""
 
     label_selector: str = ""
     field_selector: str = ""
@@ -74,13 +74,18 @@ class ListOptions:
 
     @property
     def is_exact(self) -> bool:
-        """A list of exactly `resource_version`, as pages of a certain one are by default."""
+        """Whether the list must be at exactly `resource_version`, the default when it has a
+        limit.
+        """
         match, version = self.resource_version_match, self.resource_version
         return match == EXACT or (not match and self.limit > 0 and version not in ("", "0"))
 
 
 def write_options(query: Mapping[str, str], kind_name: str) -> WriteOptions:
-    """`kind_name` is CreateOptions, UpdateOptions or PatchOptions. Raises errors.Invalid."""
+    """Parse the options of a write. Raises errors.Invalid.
+
+    `kind_name` is CreateOptions, UpdateOptions or PatchOptions.
+    """
     if not query:
         return WriteOptions()
     wrong: list[FieldError] = []
@@ -101,7 +106,10 @@ def write_options(query: Mapping[str, str], kind_name: str) -> WriteOptions:
 
 
 def delete_options(query: Mapping[str, str], body: Object) -> DeleteOptions:
-    """The body counts; where it is empty, the query. Raises errors.Invalid, errors.BadRequest."""
+    """Parse DeleteOptions from the body, or from the query if the body is empty.
+
+    Raises errors.Invalid or errors.BadRequest.
+    """
     given = body or _delete_options_in(query)
     wrong: list[FieldError] = []
     dry_run = given.get("dryRun") or []
@@ -126,7 +134,7 @@ def delete_options(query: Mapping[str, str], body: Object) -> DeleteOptions:
 
 
 def list_options(query: Mapping[str, str]) -> ListOptions:
-    """Raises errors.BadRequest for numbers that are none, errors.Invalid for broken rules."""
+    """Parse ListOptions. Raises errors.BadRequest for malformed numbers, else errors.Invalid."""
     initial = query.get("sendInitialEvents")
     options = ListOptions(
         label_selector=query.get("labelSelector", ""),
@@ -158,7 +166,7 @@ def timeout(query: Mapping[str, str], longest: float) -> float:
 
 
 def check_list(options: ListOptions) -> None:
-    """The rules of a list. Raises errors.Invalid."""
+    """Validate the options of a list. Raises errors.Invalid."""
     match, version = options.resource_version_match, options.resource_version
     wrong: list[FieldError] = []
     if match:
@@ -182,7 +190,7 @@ def check_list(options: ListOptions) -> None:
 
 
 def check_watch(options: ListOptions) -> None:
-    """The rules of a watch. Raises errors.Invalid."""
+    """Validate the options of a watch. Raises errors.Invalid."""
     wrong: list[FieldError] = []
     match, initial = options.resource_version_match, options.send_initial_events
     if initial is not None and match != NOT_OLDER_THAN:

@@ -40,30 +40,31 @@ _NAMESPACE_SUBRESOURCES = frozenset({"status", "finalize"})
 #: Verbs that a selector confines. With any other, it must not count for authorisation.
 _SELECTING = frozenset({"list", "watch", "deletecollection"})
 _SELECTOR_MAX = 1024
-"""Characters of a field selector in which a name is looked for, before authorisation."""
+"""The longest field selector that is parsed for an object name before authorization."""
 
 
 class Route(Struct, frozen=True):
-    """What a request line requests."""
+    """The verb and resource that a request's method and URL address."""
 
     verb: str
-    """get, list, watch, create, update, patch, delete or deletecollection; of a non-resource
-    path the HTTP method in lower case."""
+    """The verb: get, list, watch, create, update, patch, delete or deletecollection. For a
+    non-resource path it is the lowercase HTTP method.
+    """
     path: str
-    """Decoded, without empty segments and trailing slash; the root is "/"."""
+    """The decoded path, without empty segments or a trailing slash; the root is "/"."""
     is_resource: bool = False
     group: str = ""
     version: str = ""
     resource: str = ""
-    """Plural, such as `pods`."""
+    """The resource's plural name, such as `pods`."""
     namespace: str = ""
     """Empty for all namespaces and for cluster-scoped resources."""
     name: str = ""
     subresource: str = ""
     tail: str = ""
-    """What follows the subresource, as in `pods/x/proxy/TAIL`."""
+    """The rest of the path after the subresource, as in `pods/x/proxy/TAIL`."""
     field_selector: FieldSelector = field_selectors.EVERYTHING
-    """Of a collection; one that cannot be parsed counts as none here."""
+    """The field selector of a collection request; an unparsable one is ignored here."""
 
     @property
     def selected_name(self) -> str:
@@ -105,10 +106,10 @@ def parse(method: str, path: str, query: Mapping[str, str]) -> Route:
 
 
 def attributes(user: User, route: Route) -> Attributes:
-    """The attributes to authorise for `user` and `route`.
+    """Return the authorization attributes of a request.
 
-    A namespace is in itself, as upstream has it; a list that a field selector confines to one
-    object counts as a request for that object.
+    As upstream, a Namespace object counts as being in its own namespace, and a list whose field
+    selector names one object counts as a request for that object.
     """
     is_namespace = route.resource == "namespaces" and not route.group
     return Attributes(
@@ -126,7 +127,7 @@ def attributes(user: User, route: Route) -> Attributes:
 
 
 def is_true(value: str | None) -> bool:
-    """How the API reads a boolean query parameter: present, and not `0` or `false` in any case."""
+    """Parse a boolean query parameter: true if present and not `0` or `false` (in any case)."""
     return value is not None and value.lower() not in ("false", "0")
 
 

@@ -1,8 +1,9 @@
-"""Does a body have the structure of its kind? Pure.
+"""Checks that a request body has the structure of its kind. Pure.
 
-What a body may get wrong, and what becomes of it: a value of the wrong type is a 400; a missing
-field a 422; unknown and duplicate fields are a 400, a warning or nothing, as the client wished, and
-are dropped. Source: the Kubernetes document "Kubernetes API concepts", section "Field validation".
+A value of the wrong type gets a 400 response, and a missing required field a 422. Unknown and
+duplicate fields are rejected with 400, dropped with a warning, or dropped silently, depending on
+`fieldValidation`. Source: the section "Field validation" of the Kubernetes document "Kubernetes API
+concepts".
 """
 
 from collections.abc import Callable, Sequence
@@ -40,12 +41,12 @@ def accept(
     partial: bool = False,
     stored: Callable[[], Object] | None = None,
 ) -> list[str]:
-    """Bring `obj` into the form that is stored; the warnings that its author should get.
+    """Check `obj`, normalize it in place, and return the warnings for the client.
 
-    `check` knows the kind's structure, or that of a subresource's body where it differs. A
-    `partial` object is a configuration to apply: required fields may be missing, and unknown ones
-    that its own check lets pass are pruned with a warning. `stored` returns a copy of the object
-    that is replaced: what is wrong with that too is accepted. Raises Undecodable or errors.Invalid.
+    `check` knows the structure of the kind, or of a subresource's body. A `partial` object is an
+    apply configuration: required fields may be missing, and unknown fields that its own check
+    allows are pruned with a warning. `stored` returns a copy of the object being replaced; errors
+    that it has too are accepted. Raises Undecodable or errors.Invalid.
     """
     findings = check(obj)
     if not (findings.errors or findings.unknown or findings.dropped or duplicates):
@@ -66,7 +67,7 @@ def accept(
 
 
 def ignoring_spec(check: Check, obj: Object) -> Findings:
-    """`check` for a write of the status, which keeps the stored spec: an invalid one is dropped.
+    """Run `check` for a status write, dropping an invalid spec, since the stored one is kept.
 
     Typed clients send the zero value of a spec along with a status.
     """

@@ -1,4 +1,4 @@
-"""Warnings for people in the header of an answer, and back. Pure.
+"""Encodes and decodes the `Warning` header of a response. Pure.
 
     Warning: 299 - "unknown field \\"spec.foo\\"", 299 - "duplicate field \\"data.a\\""
 
@@ -10,15 +10,16 @@ from collections.abc import Mapping, Sequence
 
 NAME = "Warning"
 TOTAL_MAX = 4096
-"""Characters of all texts. Where there are more, each is cut to TEXT_MAX, and the last are left
-out: Python's HTTP client reads no header of more than 64 KiB."""
+"""The most characters in all warnings. Beyond it, each is cut to TEXT_MAX and the last are dropped,
+because Python's HTTP client rejects headers over 64 KiB.
+"""
 TEXT_MAX = 256
 _BEGIN, _END = '299 - "', '"'
 _BETWEEN = f"{_END}, {_BEGIN}"
 
 
 def encode(texts: Sequence[str]) -> dict[str, str]:
-    """The headers that say `texts`; none if there are none."""
+    """Return the `Warning` header for `texts`, or no header if there are none."""
     if not texts:
         return {}
     return {NAME: _BEGIN + _BETWEEN.join(map(_quotable, _limited(texts))) + _END}

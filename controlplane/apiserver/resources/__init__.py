@@ -1,6 +1,6 @@
-"""What this server serves: one record for each kind in each version, and the catalogue of them.
+"""The served resources: one record for each kind in each version, and the catalog of them.
 
-A record holds everything that is particular about a kind; whatever the server does, it does for any
-record. Built-in kinds are put together from generated rows, tables of data and their strategies;
-custom ones from their CustomResourceDefinition, while the server runs.
+A record holds everything that is specific to a kind, so the rest of the server is generic. Built-in
+records come from generated rows, data tables and strategies. Custom ones are built from their
+CustomResourceDefinition at run time.
 """

@@ -1,8 +1,8 @@
-"""HorizontalPodAutoscalers of autoscaling/v1, made of the stored v2, and back. Pure.
+"""Converts HorizontalPodAutoscalers between autoscaling/v1 and the stored v2. Pure.
 
-The old version knows only how busy the processors are. All else stands in annotations, in the form
-that its API has for it, so that a client of it may write back what it has read. Source:
-pkg/apis/autoscaling/v1/conversion.go of Kubernetes.
+v1 has fields only for CPU utilization. Everything else goes into annotations, as upstream, so that
+a v1 client can write back what it read. Source: pkg/apis/autoscaling/v1/conversion.go of
+Kubernetes.
 """
 
 from collections.abc import Callable, Mapping
@@ -43,7 +43,7 @@ _SOURCES = {
         "targetAverageValue": "target.averageValue",
     },
 }
-"""Field of a metric -> its parts in v1 -> where they are in v2."""
+"""For each metric source, a map from its v1 field names to their paths in v2."""
 _STATUSES = {
     field: {
         name.replace("targetA", "currentA").replace("targetV", "currentV"): path.replace(
@@ -53,7 +53,7 @@ _STATUSES = {
     }
     for field, parts in _SOURCES.items()
 }
-"""The same for what was measured."""
+"""Like `_SOURCES`, for the current metric values in the status."""
 _NEVER_ABSENT = {
     "object": ("targetValue", "currentValue"),
     "pods": ("targetAverageValue", "currentAverageValue"),
@@ -61,7 +61,7 @@ _NEVER_ABSENT = {
     "containerResource": ("currentAverageValue",),
     "external": ("currentValue",),
 }
-"""Amounts that v1 writes as 0 where there are none."""
+"""The quantities that v1 writes as 0 when they are absent."""
 
 
 def autoscaler_v2(obj: Object) -> Object:
@@ -132,7 +132,7 @@ def _cpu(values: Object) -> Object:
 
 
 def _cpu_utilization(metric: Object, part: str) -> int | None:
-    """What v1 has a field for."""
+    """Return a metric's average CPU utilization, the only metric that v1 has a field for."""
     resource = metric.get("resource") or {}
     if metric.get("type") != "Resource" or resource.get("name") != "cpu":
         return None
@@ -184,7 +184,9 @@ def _target_type(field: str, target: Object) -> str:
 
 
 def _with_case(value: Any, case: Callable[[str], str]) -> Any:
-    """The behaviour's fields begin with a capital in the annotation, and only there."""
+    """Change the case of each field's first letter; only the behavior annotation capitalizes
+    them.
+    """
     if isinstance(value, list):
         return [_with_case(each, case) for each in value]
     if isinstance(value, dict):
@@ -197,13 +199,13 @@ def _with_case(value: Any, case: Callable[[str], str]) -> Any:
 
 
 def _typed(values: list[Object], type_name: str) -> list[Object]:
-    """What an annotation held, in the form that is stored; nothing if Go could not decode it."""
+    """Normalize values from an annotation to a v2 type; return none if one has a type error."""
     findings = [schema.check(f"io.k8s.api.autoscaling.v2.{type_name}", each) for each in values]
     return [] if any(each.type_errors for each in findings) else values
 
 
 def _read(annotations: dict[str, str], name: str, expected: type) -> Any:
-    """Take out what an annotation holds; an invalid one holds nothing."""
+    """Remove an annotation and return its JSON value, or an empty value if it is invalid."""
     try:
         found = orjson.loads(annotations.pop(name))
     except (KeyError, ValueError):

@@ -1,4 +1,4 @@
-"""The records of the built-in kinds: generated rows, data, and strategies where there are any."""
+"""Builds the resource records of the built-in kinds from generated rows, data and strategies."""
 
 import copy
 from collections.abc import Collection, Mapping
@@ -53,7 +53,7 @@ SERVED = frozenset(
         "scale", "status", "token",
     }
 )  # fmt: skip
-"""Subresources that are built; the others answer that they are not."""
+"""The subresources that are implemented; the others respond with 501."""
 VERSION_RULES: Mapping[str, VersionRules] = {"events.k8s.io/v1 Event": validate_new_event}
 DEPRECATIONS = {
     kinds.COMPONENT_STATUS: "v1 ComponentStatus is deprecated in v1.19+",
@@ -98,7 +98,7 @@ def built_in(config: StrategyConfig) -> list[Resource]:
 
 
 def unstored(handled: Collection[Kind]) -> list[Resource]:
-    """The built-in resources that have no objects, such as reviews, for the kinds in `handled`."""
+    """Return the built-in resources in `handled` that store no objects, such as reviews."""
     rows = [
         *zip(kinds.rows().items(), kinds.BUILT_IN, strict=True),
         (("v1 Binding", {"verbs": ["create"]}), BINDING),
@@ -112,7 +112,9 @@ def unstored(handled: Collection[Kind]) -> list[Resource]:
 
 
 def _filling(target: Resource, convert: Convert) -> Convert:
-    """A conversion whose results have the zero values of the `target` version, and no others."""
+    """Wrap a conversion so that its results have exactly the zero values of the `target`
+    version.
+    """
 
     def converted(obj: Object) -> Object:
         result = convert(obj)
@@ -128,7 +130,7 @@ def _filling(target: Resource, convert: Convert) -> Convert:
 def _schemas(
     first: Resource, second: Resource, to_first: Convert, to_second: Convert
 ) -> tuple[Schema, Schema]:
-    """Of two versions whose fields differ: a write in one is compared in the other, too."""
+    """Return the apply schemas of two versions of a kind, each able to convert to the other."""
     versions = {
         first.kind.api_version: (to_first, first.schema),
         second.kind.api_version: (to_second, second.schema),
@@ -144,7 +146,7 @@ def _schemas(
 
 
 def _after(to_stored: Convert, printer: Printer) -> Printer:
-    """Rows are made of what is stored, in whichever version they are requested."""
+    """Wrap a printer so that it converts objects to the storage version before making rows."""
 
     def cells(obj: Object, now: float) -> list[Any]:
         return printer.cells(to_stored(copy.deepcopy(obj)), now)
@@ -182,6 +184,6 @@ def _resource(
 
 
 def _reset(strategy: Strategy) -> Mapping[str, FieldSet]:
-    """Of a kind that has a status."""
+    """Return the fields that a write to the object, and a write to its status, cannot change."""
     kept = (f"metadata.{name}" for name in STATUS_METADATA if name not in strategy.status_metadata)
     return {"": field_set("status"), "status": field_set("spec", *kept)}

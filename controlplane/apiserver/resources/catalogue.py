@@ -1,4 +1,4 @@
-"""Which resources are served; it changes while the server runs."""
+"""The catalog of served resources, which changes at run time as CRDs come and go."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
@@ -10,7 +10,7 @@ OnChange = Callable[[Sequence[Resource], Sequence[Resource]], None]
 
 
 class Catalogue:
-    """Finds resources by the path or by the kind of their objects."""
+    """Looks up served resources by URL path or by kind."""
 
     def __init__(self, resources: Iterable[Resource] = ()) -> None:
         self._by_path: dict[tuple[str, str, str], Resource] = {}
@@ -43,7 +43,9 @@ class Catalogue:
         return self._by_path[kind.group, kind.version, kind.plural]
 
     def replace(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
-        """Serve `new` in the place of `old`, in one step; give all versions of a kind together."""
+        """Replace the resources `old` with `new` in one step. Pass all versions of a kind
+        together.
+        """
         old, new = tuple(old), tuple(new)
         for resource in old:
             kind = resource.kind
@@ -62,5 +64,5 @@ class Catalogue:
             changed(old, new)
 
     def subscribe(self, changed: OnChange) -> None:
-        """Call `changed` whenever the set of resources is another."""
+        """Call `changed` whenever resources are added or removed."""
         self._subscribers.append(changed)

@@ -1,4 +1,4 @@
-"""Built-in kinds with a second version: how it is made of the stored one, and back. Pure.
+"""Conversions between the two versions of the built-in kinds that have a second one. Pure.
 
 Each function consumes the object that it is given.
 """
@@ -24,17 +24,17 @@ _EVENT_FIELDS = {
     "lastTimestamp": "deprecatedLastTimestamp",
     "count": "deprecatedCount",
 }
-"""core/v1 -> events.k8s.io/v1; the rest have the same names."""
+"""Event field names in core/v1 and in events.k8s.io/v1, where they differ."""
 _CORE_FIELDS = {new: old for old, new in _EVENT_FIELDS.items()}
 
 
 def core_event(event: Object) -> Object:
-    """An Event of events.k8s.io as the core group has it, which is how it is stored."""
+    """Convert an events.k8s.io Event to the core Event that is stored."""
     return _named(event, _CORE_FIELDS, kinds.EVENT.api_version)
 
 
 def events_event(event: Object) -> Object:
-    """A stored Event as events.k8s.io has it."""
+    """Convert a stored core Event to events.k8s.io."""
     return _named(event, _EVENT_FIELDS, kinds.EVENTS_EVENT.api_version)
 
 
@@ -49,4 +49,4 @@ SECOND_VERSIONS: dict[str, tuple[str, Convert, Convert]] = {
         "autoscaling/v2 HorizontalPodAutoscaler", autoscaler_v2, autoscaler_v1
     ),
 }  # fmt: skip
-"""Name of a second version -> the stored one, to it, and from it."""
+"""For each second version: the storage version, and the conversions to and from it."""

@@ -1,4 +1,4 @@
-"""The records of a CustomResourceDefinition: one for each version that is served."""
+"""Builds the resource records of a CustomResourceDefinition, one for each served version."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -46,10 +46,10 @@ _PART_VERBS = ("get", "patch", "update")
 
 
 def resources_of(crd: Object, convert: Convert | None = None) -> list[Resource]:
-    """What a definition serves once it is established.
+    """Return the resources that an established CRD serves.
 
-    Objects are stored in one of its versions, the storage version. `convert` is the
-    definition's webhook, if it has one.
+    Objects are stored in the CRD's storage version. `convert` calls its conversion webhook, if it
+    has one.
     """
     text = DefinitionText(crd)
     stored = next(each for each in definition.versions(crd) if each.get("storage"))
@@ -73,7 +73,7 @@ def storage_prefix(group: str, plural: str) -> str:
 
 
 def _conversion(resource: Resource, base: Resource, convert: Convert | None) -> Conversion:
-    """Between a version and the one that is stored."""
+    """Return the conversion between a served version and the storage version."""
     if convert is None:
         return Conversion(
             base,
@@ -91,7 +91,7 @@ def _conversion(resource: Resource, base: Resource, convert: Convert | None) -> 
 
 
 def _defaulted(resource: Resource, obj: Object) -> Object:
-    """With the defaults of the version that it is written in."""
+    """Apply the defaults of the version in which the object is written, and return it."""
     resource.strategy.default(obj)
     return obj
 
@@ -101,7 +101,7 @@ def _converted(convert: Convert, objects: list[Object], resource: Resource) -> l
 
 
 def _restored(resource: Resource, obj: Object) -> Object:
-    """All versions have the same fields; what this one does not know of, it does not show."""
+    """Fit a stored object to this version's schema, dropping the fields that it lacks."""
     assert resource.restore is not None
     resource.restore(obj)
     return obj
@@ -152,7 +152,7 @@ def _deprecation(kind: Kind, version: Mapping[str, Any]) -> str:
 
 
 def _verbs(crd: Object) -> tuple[str, ...]:
-    """One that is being deleted takes no new objects."""
+    """Return the verbs of a custom resource; `create` is left out while the CRD is terminating."""
     if conditions.status_of(crd, TERMINATING) == conditions.TRUE:
         return tuple(verb for verb in ALL_VERBS if verb != "create")
     return ALL_VERBS
@@ -173,7 +173,9 @@ def _selectable(kind: Kind, version: Mapping[str, Any]) -> SelectableFields:
 
 
 def _indexed(kind: Kind, crd: Object, convert: Convert | None) -> SelectableFields:
-    """By what any version selects; where a webhook converts, others have to be converted first."""
+    """Return the selectable fields to index: those of all versions, or only of the storage version
+    if a webhook converts.
+    """
     fields = selectable_fields.of(kind)
     for version in definition.versions(crd):
         if convert is None or version.get("storage"):
@@ -195,7 +197,7 @@ def _restore(kind: Kind, schema: VersionSchema, convert: Convert | None) -> enco
 def _apply_schema(
     crd: Object, schema: VersionSchema, text: DefinitionText, convert: Convert | None
 ) -> Schema:
-    """For server-side apply, which compares objects in every version that a manager has written."""
+    """Return the schema for server-side apply, which compares objects in each manager's version."""
     if convert is None:
         return Schema(schema.type_name, schema.find)
     spec = crd["spec"]
@@ -229,7 +231,7 @@ def _printer(version: Mapping[str, Any]) -> Printer:
 
 
 class CustomStructure:
-    """Implements `Structure` by a version's schema."""
+    """The `Structure` of a custom resource, defined by the schema of one CRD version."""
 
     def __init__(
         self, kind: Kind, list_kind: str, schema: VersionSchema, text: DefinitionText
@@ -242,7 +244,7 @@ class CustomStructure:
         return self._schema.check(obj, keep_empty=keep_empty, keep_nulls=keep_empty or merged)
 
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
-        """Only built-in types have zero values."""
+        """Do nothing: only built-in types have zero values."""
 
     def empty(self) -> Object:
         return {}

@@ -1,6 +1,6 @@
-"""Kinds that are stored and checked while nothing acts on them yet, each with the reason.
+"""The kinds that are stored and validated but have no effect yet, each with the reason.
 
-Creating one returns a warning. `docs/reference/kinds.md` has the same list for people.
+Creating one returns a warning. `docs/reference/kinds.md` has the same list.
 """
 
 from collections.abc import Mapping
@@ -36,7 +36,7 @@ REASONS: Final[Mapping[Kind, str]] = {
 
 
 def warning(kind: Kind) -> str:
-    """The warning for creating an object of `kind`; empty where something acts on it."""
+    """Return the warning for creating an object of `kind`, or "" if the kind is implemented."""
     reason = REASONS.get(kind)
     if kind == kinds.INGRESS:  # One may be installed, so it is not true that nothing acts on it.
         return REASONS[kind]

@@ -1,4 +1,4 @@
-"""The kinds of metrics.k8s.io: what nodes and pods use, measured on request.
+"""The kinds of metrics.k8s.io: the CPU and memory usage of nodes and pods.
 
 Source: k8s.io/metrics `pkg/apis/metrics/v1beta1`; metrics-server for the columns.
 """
@@ -27,7 +27,7 @@ _USAGE = {"type": "object", "additionalProperties": _TEXT}
 
 
 def measured() -> list[Resource]:
-    """Their records; requests are answered by `rest.resource_metrics`."""
+    """Return the records of NodeMetrics and PodMetrics, which `resource_metrics` serves."""
     return [
         Resource(
             kind=kind,
@@ -62,7 +62,7 @@ _PRINTER = Printer(
 
 
 class MetricsStructure:
-    """Implements `Structure`, for read-only objects."""
+    """The `Structure` of the read-only metrics kinds."""
 
     def __init__(self, kind: Kind) -> None:
         self._kind = kind
@@ -73,7 +73,7 @@ class MetricsStructure:
         return Findings()
 
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
-        """Only built-in types have zero values."""
+        """Do nothing: only built-in types have zero values."""
 
     def empty(self) -> Object:
         return {}

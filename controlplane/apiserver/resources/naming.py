@@ -1,4 +1,4 @@
-"""The names of the built-in kinds, and their keys in the store: data that no document has.
+"""The short names, categories and storage prefixes of the built-in kinds.
 
 Sources: `kubectl api-resources`; kube-apiserver's default storage factory for the odd prefixes.
 """
@@ -70,4 +70,4 @@ STORAGE_PREFIXES = {
     "apiregistration.k8s.io/v1 APIService": "apiregistration.k8s.io/apiservices",
     "networking.k8s.io/v1 Ingress": "ingress",
 }
-"""Where it is not the plural."""
+"""The storage prefixes that differ from the kind's plural."""

@@ -1,4 +1,4 @@
-"""The record of one kind in one version; the same for built-in and custom kinds. Pure."""
+"""`Resource`, the record of one kind in one version, for built-in and custom kinds alike. Pure."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -27,10 +27,10 @@ class Subresource:
     name: str
     api_version: str
     kind: str
-    """Of the body, which may differ from the parent's."""
+    """The kind of the request body, which may differ from the parent's."""
     verbs: tuple[str, ...]
     served: bool = True
-    """False: known, so that a request for it gets a clear error, but not built yet."""
+    """False if the subresource is known but not implemented, so that requests get a clear error."""
 
     @property
     def group(self) -> str:
@@ -43,12 +43,12 @@ class Subresource:
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """What people call the resource, beside its plural."""
+    """The singular name, short names and categories of a resource."""
 
     singular: str
     short: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
-    """`kubectl get all` lists what is in the category `all`."""
+    """The categories that include the resource, such as `all` for `kubectl get all`."""
 
 
 #: (new, old or None at the creation), both as they are stored -> what is wrong with the new one.
@@ -56,24 +56,23 @@ VersionRules = Callable[[Object, Object | None], list[FieldError]]
 
 
 def no_rules(new: Object, old: Object | None) -> list[FieldError]:
-    """A version that demands what the stored one does."""
+    """Return no errors: the rules of a version that adds none to those of the storage version."""
     return []
 
 
 @dataclass(frozen=True, slots=True)
 class Conversion:
-    """To the version that is stored, and back. Each consumes the object that it is given."""
+    """The conversions to and from the storage version. Each consumes its argument."""
 
     stored: "Resource"
     to_stored: Callable[[Object], Object]
     from_stored: Callable[[Object], Object]
     validate: VersionRules = no_rules
-    """What this version demands besides."""
+    """This version's validation, in addition to that of the storage version."""
     validates_alone: bool = False
-    """Objects are written in this version if they are valid in it; the stored one's rules are for
-    those who write in that."""
+    """Whether objects written in this version skip the storage version's validation."""
     batch: Callable[[list[Object]], list[Object]] | None = None
-    """`from_stored` for many objects at once, where a webhook is called."""
+    """Like `from_stored`, for many objects in one webhook call."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -84,43 +83,44 @@ class Resource:
     names: Names
     verbs: tuple[str, ...]
     storage_prefix: str
-    """First part of every key, with a slash at both ends: `/registry/services/specs/`. The versions
-    of a kind have the same: they are views of the same objects. Empty: nothing is stored, and each
-    request is answered by a handler of the kind's own."""
+    """The prefix of every storage key, such as `/registry/services/specs/`. All versions of a kind
+    share it. It is empty if nothing is stored and a special handler serves the kind.
+    """
     structure: Structure
     schema: Schema
-    """For server-side apply."""
+    """The schema that server-side apply merges by."""
     strategy: Strategy
     printer: Printer
     subresources: Mapping[str, Subresource] = field(default_factory=dict)
     reset: Mapping[str, FieldSet] = field(default_factory=dict)
-    """Subresource, or "" for the object itself -> the fields that a write there does not touch."""
+    """For each subresource ("" for the object itself), the fields that a write cannot change."""
     selectable: SelectableFields = field(default_factory=SelectableFields)
-    """By which clients of this version may select; paths lead through the stored object."""
+    """The fields that selectors may use in this version, as paths into the stored object."""
     indexed: SelectableFields | None = None
-    """What is kept beside each stored object, where other versions know fields by other names."""
+    """The selectable fields to cache with each object, if other versions name them differently."""
     restore: Callable[[Object], None] | None = None
-    """Brings a stored object, in place, up to a schema that may have changed since."""
+    """Fits a stored object, in place, to a schema that may have changed since it was stored."""
     migrate: Callable[[Object], Object] | None = None
-    """Converts a stored object that has another version still, and waits for another server."""
+    """Converts an object stored in an older version; it blocks on the conversion webhook."""
     scaling: Scaling = field(default_factory=BuiltInScaling)
     patch_types: tuple[PatchType, ...] = tuple(PatchType)
     deprecation: str = ""
-    """What every client of this version is warned with."""
+    """The deprecation warning that is sent to every client of this version."""
     returns_deleted_object: bool = False
-    """A deletion is answered with the object, not with a Status."""
+    """Whether a delete responds with the object instead of a Status."""
     conversion: Conversion | None = None
-    """None: this is the version that is stored."""
+    """The conversion to and from the storage version; None if this is the storage version."""
     warning: str = ""
     """The warning on creation; not empty if nothing acts on the kind's objects yet."""
     spec_hash: int = 0
-    """Of a custom kind: changes with the spec and the accepted names of its definition.
+    """For a custom kind, a hash of its CRD's spec and accepted names.
 
-    The generation would not do: a deletion raises it."""
+    The generation cannot be used for this, because a deletion increments it.
+    """
 
     @property
     def stored(self) -> "Resource":
-        """The record of the version that is stored: reads and writes of the store go by it."""
+        """The record of the storage version, which all reads and writes of the store use."""
         return self if self.conversion is None else self.conversion.stored
 
     @property
@@ -129,7 +129,7 @@ class Resource:
 
     @property
     def served_subresources(self) -> tuple[Subresource, ...]:
-        """Those that discovery lists."""
+        """The implemented subresources, which discovery lists."""
         return tuple(part for part in self.subresources.values() if part.served)
 
     def to_stored(self, obj: Object) -> Object:
@@ -141,12 +141,12 @@ class Resource:
         return obj if self.conversion is None else self.conversion.from_stored(obj)
 
     def load(self, kv: KeyValue) -> Object:
-        """The object in a value of the store, with its resourceVersion. Raises Undecodable."""
+        """Decode a stored value into an object with its resourceVersion. Raises Undecodable."""
         obj = encoded.load(self.kind, kv, self.restore)
         return obj if self.migrate is None else self.migrate(obj)
 
     def upgrade(self, old: Object, new: Object) -> None:
-        """Give `old` what `new` has got: the defaults and zero values of this release.
+        """Give `old` the defaults and zero values of this release, as `new` has them.
 
         An object that an earlier release stored without them would otherwise count as changed.
         """
@@ -154,14 +154,16 @@ class Resource:
         self.structure.fill_zeros(old, [name for name in new if new[name] != old.get(name, ...)])
 
     def is_current(self, kv: KeyValue, upgraded: Object) -> bool:
-        """Whether a value has the form that is written now: then no change is nothing to write."""
+        """Return whether a stored value is in today's encoding, so that a no-op update can skip
+        it.
+        """
         if self.restore is None:
             return encoded.dump(upgraded) == kv.value
         return encoded.is_current(self.kind, kv)
 
     @property
     def waits(self) -> bool:
-        """Objects are converted by a webhook."""
+        """Whether reading or writing objects may block on a conversion webhook."""
         return self.migrate is not None or bool(self.conversion and self.conversion.batch)
 
     def serve(self, kv: KeyValue) -> bytes:
@@ -177,7 +179,7 @@ class Resource:
         return [self.from_stored(obj) for obj in objects]
 
     def storage_key(self, namespace: str, name: str) -> bytes:
-        """Where the store keeps an object: prefix, namespace if there is one, name."""
+        """Return the storage key of an object: the prefix, the namespace if any, and the name."""
         if self.kind.namespaced:
             return f"{self.storage_prefix}{namespace}/{name}".encode()
         return f"{self.storage_prefix}{name}".encode()

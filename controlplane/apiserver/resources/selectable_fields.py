@@ -1,4 +1,4 @@
-"""By which fields clients may select built-in objects.
+"""The fields of built-in kinds that field selectors may use.
 
 Source: the field label conversions of Kubernetes' API packages.
 """
@@ -29,7 +29,7 @@ _FIELDS: dict[str, tuple[str, ...]] = {
     "certificates.k8s.io/v1 PodCertificateRequest": ("spec.signerName", "spec.nodeName"),
     "resource.k8s.io/v1 ResourceSlice": ("spec.nodeName", "spec.driver"),
 }  # fmt: skip
-"""Names that spell their path."""
+"""The selectable fields whose name is also their path."""
 
 _PATHS: dict[str, dict[str, tuple[str, ...]]] = {
     "v1 Event": {"source": ("source", "component")},
@@ -46,7 +46,7 @@ _PATHS: dict[str, dict[str, tuple[str, ...]]] = {
     "v1 Pod": {"status.podIPs": ("status", "podIP"), "spec.host": ("spec", "nodeName")},
     "batch/v1 Job": {"status.successful": ("status", "succeeded")},
 }
-"""Names that do not."""
+"""The selectable fields whose name differs from their path."""
 
 _DEFAULTS = {
     "v1 Node": {"spec.unschedulable": "false"},
@@ -57,11 +57,11 @@ _DEFAULTS = {
 }
 
 _SECOND = {"v1 Event": {"source": ("reportingComponent",)}}
-"""Where else to look if the field is empty."""
+"""The fallback path of a selectable field, used when its first path is empty."""
 
 
 def of(kind: Kind) -> SelectableFields:
-    """Those of a built-in kind; custom ones have only what every object has."""
+    """Return the selectable fields of a kind; a custom kind gets only name and namespace."""
     always = ("metadata.name", "metadata.namespace") if kind.namespaced else ("metadata.name",)
     name = f"{kind.api_version} {kind.kind}"
     paths = {field: tuple(field.split(".")) for field in (*always, *_FIELDS.get(name, ()))}

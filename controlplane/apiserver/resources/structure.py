@@ -1,4 +1,4 @@
-"""What the objects of a kind look like, whether Kubernetes or a definition says it."""
+"""The interface to the schema of a kind, whether it is built in or comes from a CRD."""
 
 from collections.abc import Iterable, Mapping
 from typing import Protocol
@@ -10,37 +10,38 @@ from podling.kube.schema import Findings
 
 
 class Structure(Protocol):
-    """Of one kind in one version."""
+    """The schema of one kind in one version."""
 
     @property
     def type_name(self) -> str:
-        """In the OpenAPI documents."""
+        """The name of the kind's type in the OpenAPI documents."""
 
     @property
     def list_type_name(self) -> str: ...
 
     def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
-        """Bring a new state, in place, into the form that is stored, and say what was wrong.
+        """Normalize an object in place to its stored form, and return the problems found.
 
-        A configuration that is applied keeps its null and empty fields: they are its own. The
-        `merged` result of an apply keeps the nulls of a custom resource, for validation to judge.
+        With `keep_empty`, an apply configuration keeps its null and empty fields, since it owns
+        them. The `merged` result of an apply keeps the nulls of a custom resource, for validation
+        to check.
         """
 
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Add the fields that upstream always writes; with `only`, to those top-level fields."""
 
     def empty(self) -> Object:
-        """The object in which nothing is set, which must not be changed."""
+        """Return the object with no field set. The caller must not modify it."""
 
     def components(self) -> Mapping[str, Object]:
         """OpenAPI v3 schemas by type name, of types that the built-in table does not have."""
 
     def definitions(self) -> Mapping[str, Object]:
-        """The same for OpenAPI v2."""
+        """Like `components`, for OpenAPI v2."""
 
 
 class BuiltInStructure:
-    """Implements `Structure` by the table of Kubernetes' own types."""
+    """The `Structure` of a built-in kind, defined by the table of Kubernetes types."""
 
     def __init__(self, kind: Kind) -> None:
         self.type_name = schema.type_of(kind)

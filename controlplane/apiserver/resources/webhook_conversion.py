@@ -1,4 +1,4 @@
-"""Objects of a definition in another version, as its author's webhook converts them."""
+"""Converts custom resources between versions by calling the CRD's conversion webhook."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -14,19 +14,19 @@ CallWebhook = Callable[[Mapping[str, Any], Object], Any]
 
 
 class WebhookConversion:
-    """Of one definition. Every call waits for another server: see `heavy_work.WAITS`."""
+    """The conversion webhook of one CRD. Calls block, so run them with `heavy_work.WAITS`."""
 
     def __init__(
         self, webhook: Mapping[str, Any], call_webhook: CallWebhook, new_id: IdSource
     ) -> None:
-        """`webhook` is the definition's `spec.conversion.webhook`."""
+        """`webhook` is the CRD's `spec.conversion.webhook`."""
         self._client: Mapping[str, Any] = webhook["clientConfig"]
         self._versions: Sequence[str] = webhook["conversionReviewVersions"]
         self._call_webhook = call_webhook
         self._new_id = new_id
 
     def __call__(self, objects: Sequence[Object], api_version: str) -> list[Object]:
-        """These objects in a version; those that have it already are not sent.
+        """Convert objects to `api_version`. Those already in that version are not sent.
 
         Raises errors.InternalError.
         """

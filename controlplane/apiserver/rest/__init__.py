@@ -1,7 +1,7 @@
-"""The REST API: one function from a request to an answer, and HTTPS around it.
+"""The REST API, as one function from a request to a response.
 
-`request_handler` bounds, authorises and dispatches; `objects`, `subresources`, `paths` and `logs`
-do what is requested; `rendering` gives answers their form. Only `http_server` knows HTTP, and only
-`kubelet_logs` calls node agents. What holds for gRPC, too, belongs below, into `registry` and
-`watch_cache`.
+`request_handler` limits, authorizes and dispatches requests. `objects` implements the verbs,
+`handlers` the subresources and unstored kinds, and `paths` the non-resource paths. `rendering`
+formats the responses. HTTP itself belongs in `frontends`, and logic that gRPC shares belongs in
+`registry` and `watch_cache`.
 """

@@ -1,4 +1,4 @@
-"""A watch whose events another server converts, in order, while the cache goes on."""
+"""A watch whose events pass through a conversion webhook, in order, without blocking the cache."""
 
 import asyncio
 from collections import deque
@@ -21,7 +21,7 @@ _OBJECTS = (watch_frames.ADDED, watch_frames.MODIFIED, watch_frames.DELETED)
 
 @dataclass(frozen=True, slots=True)
 class StoredFrames:
-    """Implements WatchFormat: objects as they are stored, all else in the form of the client."""
+    """A `WatchFormat` that leaves objects as stored, and encodes other frames for the client."""
 
     form: WatchFormat
 
@@ -44,16 +44,16 @@ class StoredFrames:
 
 
 class Judge:
-    """Says what events mean to a selector of fields that objects have once they are converted."""
+    """Applies a field selector to watch events whose fields exist only after conversion."""
 
     def __init__(self, resource: Resource, selector: FieldSelector, seen: set[str]) -> None:
-        """`seen` are the uids of what the client knows already."""
+        """`seen` holds the UIDs of the objects that the client already knows."""
         self._resource = resource
         self._selector = selector
         self._seen = seen
 
     def change(self, event: WatchEvent) -> str | None:
-        """What the client sees happen, if anything. It waits for the webhook."""
+        """Return the event type that the client should see, or None. Blocks on the webhook."""
         uid = meta.uid(event.object)
         fields = self._resource.selectable.values(self._resource.from_stored(event.object))
         known = uid in self._seen
@@ -65,7 +65,7 @@ class Judge:
 
 
 class ConvertedWatch:
-    """`stream` writes `StoredFrames`."""
+    """Converts the `StoredFrames` that `stream` writes into the client's version."""
 
     def __init__(
         self, stream: Stream, form: WatchFormat, heavy: HeavyWork, judge: Judge | None = None
@@ -108,7 +108,7 @@ class ConvertedWatch:
 
 
 class _Relay:
-    """Implements Sink: frames that wait to be converted."""
+    """A `Sink` that queues the frames which wait to be converted."""
 
     def __init__(self, sink: Sink) -> None:
         self._sink = sink
@@ -136,7 +136,7 @@ class _Relay:
         self._sink.abort()
 
     def end(self) -> None:
-        """Nothing more will be written."""
+        """Mark the end of the stream."""
         self._ended = True
         self._arrived.set()
 

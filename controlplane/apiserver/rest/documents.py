@@ -17,15 +17,15 @@ from podling.controlplane.apiserver.request.routes import Route
 from podling.kube.objects import errors
 
 HEAVY = 1 << 20
-"""Values in all of OpenAPI, about."""
+"""The approximate number of JSON values in all OpenAPI documents."""
 FOR_EVER = "public, immutable, max-age=31536000"
-"""How long a document may be kept whose address changes with its content."""
+"""The Cache-Control value for a document whose URL changes with its content."""
 OF_GROUPS = ("/apis/", "/openapi/v3/apis/")
-"""Paths of documents that a custom kind may bring."""
+"""The path prefixes under which a new CRD may add documents."""
 
 
 class RestDocuments:
-    """Finds documents, and lets clients keep them."""
+    """Serves the discovery, OpenAPI and issuer documents, with headers for client caching."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class RestDocuments:
         self._refresh = refresh
 
     async def answer(self, request: ApiRequest, route: Route) -> ApiResponse:
-        """Raises NotFound."""
+        """Respond with the document at the request's path. Raises NotFound."""
         document = await self._find(request, route)
         if document is None and route.path.startswith(OF_GROUPS):
             await self._refresh()

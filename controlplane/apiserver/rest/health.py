@@ -1,11 +1,11 @@
-"""What /livez, /readyz and /healthz answer: all checks together, or one by its name. Pure.
+"""Formats the responses of /livez, /readyz and /healthz. Pure.
 
-    /readyz                 ok, or every check if one fails
-    /readyz?verbose         every check
-    /readyz?exclude=etcd    without one; may be given several times
-    /readyz/etcd            one alone
+    /readyz                 "ok", or a list of all checks if one fails
+    /readyz?verbose         lists all checks
+    /readyz?exclude=etcd    skips a check; may be repeated
+    /readyz/etcd            runs one check
 
-Source: the Kubernetes document "Kubernetes API health endpoints", and upstream's `server/healthz`.
+Sources: the Kubernetes document "Kubernetes API health endpoints", and upstream's `server/healthz`.
 """
 
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ TEXT = "text/plain; charset=utf-8"
 
 
 def answer(name: str, checks: Mapping[str, str], request: ApiRequest) -> ApiResponse:
-    """`checks`: name -> why it fails; "" if it does not."""
+    """Return the response for all checks. `checks` maps each name to its failure, or to ""."""
     excluded = excluded_checks(request)
     looked_at = {check: why for check, why in checks.items() if check not in excluded}
     failed = any(looked_at.values())
@@ -39,7 +39,7 @@ def excluded_checks(request: ApiRequest) -> set[str]:
 
 
 def answer_one(check: str, checks: Mapping[str, str]) -> ApiResponse:
-    """Raises errors.NotFound."""
+    """Return the response for one named check. Raises errors.NotFound if it is unknown."""
     if check not in checks:
         raise errors.NotFound()
     if why := checks[check]:
@@ -54,7 +54,7 @@ def _line(check: str, why: str, is_excluded: bool) -> str:
 
 
 def text(body: str, status: int = 200) -> ApiResponse:
-    """Text that is read by people and probes."""
+    """Return a plain-text response."""
     return ApiResponse(
         status, body.encode(), content_type=TEXT, headers={"X-Content-Type-Options": "nosniff"}
     )

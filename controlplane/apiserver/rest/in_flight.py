@@ -1,12 +1,12 @@
-"""Limits the requests in flight; the rest get a 429 and are to retry.
+"""Limits the number of requests in flight; the excess gets a 429 response.
 
-A request counts from before its body is read, so a client that may send one can have many in flight
-for as long as a time-out allows. Each user has a limit, and all together have twice as much: no
-user can lock out the others. The cluster's own components count for themselves only, so that Leases
-are renewed however many users there are.
+A request counts from before its body is read, so a slow client can hold its slots until the
+timeout. Each user has a limit, and all users together have twice that, so one user cannot lock out
+the others. The cluster's own components have only their individual limits, so Leases are renewed
+however many users there are.
 
-Upstream's priority and fairness does the same with queues; its levels `exempt`, `system` and
-`leader-election` are the components here.
+Upstream's priority and fairness does this with queues. The components here correspond to its levels
+`exempt`, `system` and `leader-election`.
 """
 
 from contextlib import AbstractContextManager
@@ -19,28 +19,32 @@ from podling.kube.objects import errors
 
 READING = frozenset({"get", "list", "watch", "head"})
 COMPONENTS = "system:kube-"
-"""How the names of scheduler and controllers begin. They come from certificates, or from inside."""
+"""The user name prefix of the scheduler and controllers, from certificates or in process."""
 USERS = 2
-"""How many users can have as many in flight as each of them may."""
+"""The limit for all users together, as a multiple of the limit for one."""
 
 
 @dataclass(frozen=True, slots=True)
 class InFlightConfig:
-    """For one user; upstream's --max-requests-inflight and --max-mutating-requests-inflight."""
+    """The limits for one user, like --max-requests-inflight and
+    --max-mutating-requests-inflight.
+    """
 
     reads_max: int = 400
     writes_max: int = 200
 
 
 class InFlight:
-    """Counts requests until their answer begins. Watches are bounded by their own buffers."""
+    """Counts requests until their response begins. Watches are limited by their own buffers."""
 
     def __init__(self, config: InFlightConfig) -> None:
         self._reads = _Seats(config.reads_max)
         self._writes = _Seats(config.writes_max)
 
     def admitted(self, verb: str, user: User) -> AbstractContextManager[None]:
-        """Counts one request; entering raises errors.TooManyRequests."""
+        """Return a context that counts one request; entering it may raise
+        errors.TooManyRequests.
+        """
         seats = self._reads if verb in READING else self._writes
         return _Seat(seats, user.name, shared=not _is_component(user))
 
@@ -55,13 +59,13 @@ class InFlight:
 
 @dataclass(slots=True)
 class _Seats:
-    """The reads in flight, or the writes."""
+    """The counters of either the reads or the writes in flight."""
 
     limit: int
-    """For one user."""
+    """The limit for one user."""
     of_user: dict[str, int] = field(default_factory=dict)
     shared: int = 0
-    """Those that are not of the cluster's components."""
+    """The requests in flight from all users other than the cluster's components."""
 
 
 class _Seat(Struct, frozen=True):

@@ -10,16 +10,17 @@ from podling.controlplane.apiserver.rest.rendering import Form
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 
 FIRST_PIECES = 3
-"""Pieces of a list that are rendered before the response begins. A list that has no more is sent
-whole: its head, one piece of objects, its end."""
+"""The number of pieces that are rendered before the response begins. A list that needs no more (its
+head, one piece of objects and its end) is sent whole.
+"""
 BYTES_OF_A_VALUE = 32
-"""At least, in objects that have been accepted."""
+"""The assumed minimum size in bytes of a JSON value in a stored object."""
 
 
 async def respond(
     pieces: Iterator[bytes], content_type: str, heavy: HeavyWork, weight: int
 ) -> ApiResponse:
-    """A response that consumes `pieces`; `weight` is that of the heaviest one."""
+    """Return a response that sends `pieces`; `weight` is the cost of rendering the heaviest."""
     begun, rest = await heavy.run(weight, _first_piece, pieces)
     if rest is None:
         return ApiResponse(200, begun, content_type=content_type)
@@ -28,7 +29,7 @@ async def respond(
 
 
 class _Pieces:
-    """The rest of a long list."""
+    """Renders and streams the remaining pieces of a long list."""
 
     def __init__(self, begun: bytes, rest: Iterator[bytes], heavy: HeavyWork, weight: int) -> None:
         self._begun = begun
@@ -49,7 +50,7 @@ class _Pieces:
 
 
 def piece_weight(form: Form, page: Page) -> int:
-    """The weight of the heaviest piece in which a page is rendered."""
+    """Estimate the cost of rendering the heaviest piece of a list page, in JSON values."""
     sizes = (len(entry.value) for entry in page.entries)
     if form.accepted.media_type == negotiation.PROTOBUF:
         return sum(sizes) // BYTES_OF_A_VALUE  # There is one piece.
@@ -59,7 +60,7 @@ def piece_weight(form: Form, page: Page) -> int:
 
 
 def _first_piece(pieces: Iterator[bytes]) -> tuple[bytes, Iterator[bytes] | None]:
-    """What an answer begins with, and the rest if there is any."""
+    """Render the start of a list. Returns it with the remaining pieces, or with None."""
     begun = list(islice(pieces, FIRST_PIECES))
     more = next(pieces, None)
     if more is None:

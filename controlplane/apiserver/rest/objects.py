@@ -1,4 +1,4 @@
-"""The verbs of a resource: decodes a request, calls the registry, renders the result."""
+"""Implements the API verbs: decodes a request, calls the registry, and renders the result."""
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -57,7 +57,7 @@ from podling.kube.patches.granular import Schema
 
 PATCH_OPTIONS = "PatchOptions.meta.k8s.io"
 SHOWN_MAX = 1000
-"""Bytes of a patch that are repeated in the error it makes."""
+"""The most bytes of a patch that an error message quotes."""
 
 
 class ObjectRequest(Struct, frozen=True):
@@ -74,7 +74,7 @@ class ObjectRequest(Struct, frozen=True):
 
     @property
     def stored(self) -> Resource:
-        """The record that the registry works with."""
+        """The resource record of the storage version, which the registry works with."""
         return self.resource.stored
 
     @property
@@ -87,12 +87,15 @@ class ObjectRequest(Struct, frozen=True):
 
     @property
     def applies(self) -> bool:
-        """Whether it is a server-side apply."""
+        """Whether the request is a server-side apply."""
         return negotiation.media_type(self.http.header("content-type")) == PatchType.APPLY
 
 
 class RestObjects:
-    """Implements the verbs; every method raises ApiError or StorageError."""
+    """Implements get, list, watch, create, update, patch and delete for every kind.
+
+    Every method raises ApiError or StorageError.
+    """
 
     def __init__(
         self,
@@ -111,13 +114,15 @@ class RestObjects:
         self._heavy = heavy
 
     def request(self, http: ApiRequest, route: Route, resource: Resource) -> ObjectRequest:
-        """Raises errors.NotAcceptable."""
+        """Negotiate the response format, and build an `ObjectRequest`. Raises
+        errors.NotAcceptable.
+        """
         accepted = rendering.negotiate(http.header("accept"), route, resource)
         include = http.query.get("includeObject", "")
         return ObjectRequest(http, route, resource, Form(resource, accepted, include, self._clock))
 
     async def refresh(self) -> None:
-        """Wait until all that was written before is known here, custom kinds included."""
+        """Wait until this server has seen all earlier writes, including new CRDs."""
         await self._lists.refresh()
 
     async def get(self, request: ObjectRequest) -> ApiResponse:
@@ -130,7 +135,7 @@ class RestObjects:
         return await self._heavy.run(weight, rendering.render_object, request.form, value)
 
     async def _read(self, request: ObjectRequest) -> bytes:
-        """From the store, or from the cache where the request allows an older state."""
+        """Read an object from the store, or from the cache if the request has a resourceVersion."""
         stored, version = request.stored, request.http.query.get("resourceVersion", "")
         if not version:
             kv = await self._registry.get(stored, request.namespace, request.name)
@@ -170,7 +175,7 @@ class RestObjects:
         )
 
     async def _judge(self, request: ObjectRequest, options: ListOptions) -> Judge | None:
-        """Of a watch that selects by fields which only the webhook knows."""
+        """Return the filter for a watch whose field selector needs webhook conversion, or None."""
         resource, namespace = request.resource, request.namespace
         selector = (await self._lists.select(resource, namespace, options)).converted
         if not selector.requirements:
@@ -191,7 +196,7 @@ class RestObjects:
         return await self.written(request, created, call, status=201)
 
     async def update(self, request: ObjectRequest) -> ApiResponse:
-        """A PUT, of the object or of its status."""
+        """Handle a PUT of an object or its status."""
         call = self.call(request, "UpdateOptions")
         decoded = await self.decoded(request, call)
         obj, change = decoded.obj, partial(_accept_again, request, call)
@@ -243,7 +248,7 @@ class RestObjects:
         return await self.written(request, created, call, status=201)
 
     async def patch(self, request: ObjectRequest) -> ApiResponse:
-        """A PATCH, of the object or of its status."""
+        """Handle a PATCH of an object or its status."""
         call = self.call(request, "PatchOptions")
         if request.applies:
             return await self._upsert(request, await self.apply_change(request, call), call)
@@ -261,7 +266,11 @@ class RestObjects:
     async def apply_change(
         self, request: ObjectRequest, call: Call
     ) -> Callable[[Object | None], Object]:
-        """What a server-side apply does to an object, or makes of none. Raises for a bad body."""
+        """Return the function that server-side applies the body to an object, or to None to create
+        one.
+
+        Raises ApiError for an invalid body.
+        """
         resource, subresource = request.resource, request.route.subresource
         check = partial(resource.structure.check, keep_empty=True)
         applied = await self.configuration(request, call, request.kind, resource.schema, check)
@@ -283,7 +292,9 @@ class RestObjects:
     async def configuration(
         self, request: ObjectRequest, call: Call, kind: Kind, schema: Schema, check: Check
     ) -> Object:
-        """What the request applies, an object of `kind`: YAML, as JSON is."""
+        """Decode and check the configuration of a server-side apply, an object of `kind` in
+        YAML.
+        """
         if not call.options.field_manager:
             missing = FieldError.required("fieldManager", "is required for apply patch")
             raise errors.Invalid(kind=None, name="", errors=[missing], kind_name=PATCH_OPTIONS)
@@ -314,7 +325,9 @@ class RestObjects:
         return configuration
 
     async def patch_change(self, request: ObjectRequest, call: Call) -> Change:
-        """What the body of a PATCH does to an object of the kind. Raises for a bad body."""
+        """Return the function that applies a PATCH body to an object. Raises ApiError if
+        invalid.
+        """
         resource = request.resource
         patch, name = await self.patch_body(request, call), resource.structure.type_name
 
@@ -331,7 +344,7 @@ class RestObjects:
         return change
 
     async def patch_body(self, request: ObjectRequest, call: Call) -> Patch:
-        """The patch in the request."""
+        """Decode the body of a PATCH that is not a server-side apply."""
         http = request.http
         patch_type = negotiation.patch_type(
             http.header("content-type"),
@@ -358,7 +371,7 @@ class RestObjects:
         return await self.written(request, deleted.obj, call)
 
     async def delete_collection(self, request: ObjectRequest) -> ApiResponse:
-        """Delete what a list shows, and show what became of it."""
+        """Delete the objects that a list would return, and respond with their final states."""
         options = await self._delete_options(request)
         call = self._delete_call(request, options)
         page = await self._lists.page(
@@ -385,14 +398,14 @@ class RestObjects:
         return call
 
     async def body(self, request: ObjectRequest, call: Call) -> Object:
-        """The object in the request, in the form that is stored."""
+        """Decode and check the request's object, and return it in the storage version."""
         decoded = await self.decoded(request, call)
         return await self._heavy.run(
             call.weight, _accept, request, decoded.obj, call, decoded.duplicates
         )
 
     async def decoded(self, request: ObjectRequest, call: Call) -> Decoded:
-        """The object in the request as it came."""
+        """Decode the request's object, without checking or converting it."""
         content_type, body = request.http.header("content-type"), request.http.body
         weight = bodies.weigh(content_type, body)
         decoded = await self._heavy.run(weight, bodies.decode, content_type, body)
@@ -406,7 +419,7 @@ class RestObjects:
         return _respond(value, status=status, warnings=call.warnings)
 
     async def _delete_options(self, request: ObjectRequest) -> DeleteOptions:
-        """From the body, which may be empty, or the query."""
+        """Parse DeleteOptions from the body or, if that is empty, from the query."""
         content_type, body = request.http.header("content-type"), request.http.body
         weight = bodies.weigh(content_type, body)
         given = await self._heavy.run(weight, bodies.decode_optional, content_type, body)
@@ -414,7 +427,7 @@ class RestObjects:
 
 
 def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequence[str]) -> Object:
-    """The object in the version that is stored. Raises for a structure that is not the kind's."""
+    """Check an object's structure and convert it to the storage version. Raises ApiError."""
     resource, kind = request.resource, request.kind
     _check_kind(kind, obj)
     check: Check = partial(resource.structure.check, merged=call.applies)
@@ -427,7 +440,7 @@ def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequenc
 
 
 def _accept_again(request: ObjectRequest, call: Call, old: Object | None) -> Object:
-    """The body of a PUT, judged beside the object that it replaces."""
+    """Check the body of a PUT again, this time tolerating the errors of the stored object."""
     decoded = bodies.decode(request.http.header("content-type"), request.http.body)
     obj = _accept(request, decoded.obj, call, decoded.duplicates)
     object_meta.check_identity(request.stored.kind, obj, request.namespace, request.name)
@@ -444,7 +457,7 @@ def _loads(body: bytes) -> Object:
 
 
 def _check_kind(kind: Kind, obj: Object) -> None:
-    """Before the structure of another kind is complained about."""
+    """Reject a body of another kind, before its fields cause more confusing errors."""
     given = (obj.get("apiVersion") or kind.api_version, obj.get("kind") or kind.kind)
     if given != (kind.api_version, kind.kind):
         raise errors.BadRequest(

@@ -1,10 +1,11 @@
-"""Paths that are no resources: health, version, metrics, and the documents of `documents`.
+"""Serves the non-resource paths: health, version, metrics, and those of `documents`.
 
-/             the paths that there are
-/livez        the process answers
-/readyz       it can serve: the store answers, the cache is filled, it is not stopping (or /healthz)
-/debug/state  what the process knows of itself, for administrators
-/version      what version of Kubernetes this is compatible with
+/             lists the available paths
+/livez        the process responds
+/readyz       the store responds, the cache is loaded, and the server is not stopping
+/healthz      the same as /readyz
+/debug/state  the internal state of the process, for administrators
+/version      the Kubernetes version that this server is compatible with
 """
 
 import platform
@@ -23,7 +24,7 @@ from podling.kube.objects import errors
 VERSION_MAJOR, VERSION_MINOR = "1", "37"
 METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
 ALIVE: Mapping[str, str] = {"ping": ""}
-"""What `/livez` checks: a server that answers need not be restarted."""
+"""The checks of `/livez`: a server that responds at all does not need a restart."""
 
 
 async def _no_state() -> Mapping[str, object]:
@@ -39,13 +40,13 @@ class StoreReports:
     """Status and metrics of a store that belongs to this server. Both raise StorageError."""
 
     state: Callable[[], Awaitable[Mapping[str, object]]] = _no_state
-    """Component -> its state, as JSON allows it."""
+    """Returns the state of each store component, as JSON-compatible values."""
     metrics: Callable[[], Awaitable[bytes]] = _no_metrics
-    """Prometheus' text format; no metric has a name that the server itself uses."""
+    """Returns metrics in Prometheus text format, whose names must differ from the server's own."""
 
 
 class RestPaths:
-    """Implements `request_handler.Paths`."""
+    """Handles requests for non-resource paths, such as `/readyz` and `/version`."""
 
     def __init__(
         self,
@@ -85,7 +86,7 @@ class RestPaths:
         return await self._documents.answer(request, route)
 
     async def _checks(self, only: str, request: ApiRequest) -> Checks:
-        """The store is read only if the answer depends on it."""
+        """Run the readiness checks, reading from the store only if the response depends on it."""
         needs_store = only == STORE if only else STORE not in health.excluded_checks(request)
         return await self._readiness.check() if needs_store else self._readiness.local()
 
@@ -108,7 +109,7 @@ def _split(path: str) -> tuple[str, str]:
 
 
 def version_info(podling_version: str) -> dict[str, str]:
-    """The document of `/version` (apimachinery's version.Info). Numbers are texts there."""
+    """Return the body of `/version` (apimachinery's version.Info), whose numbers are strings."""
     return {
         "major": VERSION_MAJOR,
         "minor": VERSION_MINOR,

@@ -1,10 +1,10 @@
-"""Objects, lists and watch events in the form that a client requested. Pure.
+"""Renders objects, lists and watch events in the format that a client requested. Pure.
 
-Forms are plain objects, Tables (what `kubectl get` prints) and PartialObjectMetadata. A list is
-made in pieces, each the work of a few milliseconds, so that other requests run in between.
+The formats are plain objects, Tables (which `kubectl get` prints) and PartialObjectMetadata. A list
+is rendered in pieces of a few milliseconds each, so that other requests can run in between.
 
-Lists and watches come out in the media type of the form; single objects as JSON, which `responses`
-makes into another one, as it does with every answer.
+Lists and watches are rendered in the negotiated media type. Single objects are rendered as JSON,
+which `responses` converts if necessary.
 """
 
 from collections.abc import Hashable, Iterable, Iterator
@@ -37,9 +37,9 @@ from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
 PIECE = 128 << 10
-"""Bytes of objects in one piece of a list."""
+"""The size in bytes after which a piece of a list ends."""
 SHAPED_PIECE = 25
-"""Objects in one piece of a list, where they have to be decoded."""
+"""The most objects in one piece of a list whose objects have to be decoded."""
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 
@@ -49,13 +49,13 @@ class Form(Struct, frozen=True):
     resource: Resource
     accepted: Accepted
     include_object: str
-    """What of the object a Table's rows carry."""
+    """The `includeObject` parameter: how much of each object the rows of a Table carry."""
     clock: WallClock
-    """Ages in Tables are counted from its now."""
+    """The clock from which the ages in Tables are calculated."""
 
     @property
     def is_stored(self) -> bool:
-        """Objects are shown as they are stored."""
+        """Whether objects are sent as stored, without conversion or transformation."""
         return self.accepted.shape is Shape.PLAIN and self.resource.conversion is None
 
     def decode(self, value: bytes) -> Object:
@@ -72,7 +72,7 @@ class Form(Struct, frozen=True):
 
 
 def negotiate(accept: str, route: Route, resource: Resource) -> Accepted:
-    """The form in which a request for a resource is answered. Raises errors.NotAcceptable."""
+    """Choose the response format for a resource request. Raises errors.NotAcceptable."""
     part = resource.subresources.get(route.subresource)
     is_shown = part.kind in (resource.kind.kind, "Scale") if part else "get" in resource.verbs
     shapes = negotiation.OBJECT_SHAPES if is_shown else negotiation.ONLY_PLAIN
@@ -93,7 +93,7 @@ def _has_message(kind: Kind) -> bool:
 
 
 def render_object(form: Form, value: bytes) -> bytes:
-    """One object, which comes as JSON."""
+    """Render one stored object, given as JSON, in the requested version and shape."""
     if form.is_stored:
         return value
     obj = form.decode(value)
@@ -107,13 +107,13 @@ def render_object(form: Form, value: bytes) -> bytes:
 
 
 def render_scale(form: Form, scale: Object) -> bytes:
-    """The Scale of an object: it has columns of its own."""
+    """Render a Scale, which has its own Table columns."""
     resource = replace(form.resource, printer=SCALES, conversion=None)
     return render_object(structs.replace(form, resource=resource), orjson.dumps(scale))
 
 
 def render_list(form: Form, page: Page) -> Iterator[bytes]:
-    """A list, piece by piece."""
+    """Yield a rendered list, piece by piece."""
     values = map(attrgetter("value"), page.entries)
     metadata: Object = {"resourceVersion": str(page.revision)}
     if page.continue_token:
@@ -145,7 +145,7 @@ def render_values(form: Form, revision: int, values: Iterable[bytes]) -> Iterato
 
 
 def _filled_json(empty: Object, pieces: Iterable[bytes]) -> Iterator[bytes]:
-    """`pieces` are objects in JSON with commas in between, of which there may be none."""
+    """Yield the JSON list `empty` with `pieces`, which are comma-joined objects, as its items."""
     # The list of objects comes last, so that it can be left open: `…,"items":[` and `]}`.
     yield orjson.dumps(empty).removesuffix(b"]}")
     comma = b""
@@ -168,7 +168,7 @@ def _filled_yaml(empty: Object, pieces: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _filled_protobuf(empty: Object, pieces: Iterable[bytes]) -> Iterator[bytes]:
-    """Lengths come first, so the first piece is done when all are."""
+    """Yield a list in protobuf as a single piece, because its length has to come first."""
     items = chain.from_iterable(orjson.loads(b"[%b]" % piece) for piece in pieces)
     yield protobuf_encoder.encode({**empty, "items": items})
 
@@ -181,7 +181,7 @@ def _list_head(kind: str, api_version: str, metadata: Object) -> Object:
 
 
 def _plain_items(kind: Kind, values: Iterable[bytes]) -> Iterator[bytes]:
-    """Built-in kinds name themselves in the list alone, as Go's typed lists do."""
+    """Yield list items; built-in ones omit kind and apiVersion, as in Go's typed lists."""
     if not protobuf_encoder.has_message(kind.api_version, kind.kind):
         yield from map(b",".join, _chunks(values))
         return
@@ -215,7 +215,7 @@ def _table_rows(form: Form, values: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _chunks(values: Iterable[bytes], most: int = PIECE) -> Iterator[list[bytes]]:
-    """At most this many objects in a piece, and no more after PIECE bytes."""
+    """Group values into chunks that end after `most` objects or PIECE bytes."""
     chunk: list[bytes] = []
     size = 0
     for value in values:
@@ -240,12 +240,12 @@ def _table(form: Form, objects: list[Object], *, with_columns: bool) -> Object:
 
 
 def watch_format(form: Form) -> WatchFormat:
-    """How a watch that requested this form writes its events."""
+    """Return the `WatchFormat` that encodes watch events in the requested format."""
     return _Frames(form, with_columns=form.accepted.shape is Shape.TABLE)
 
 
 class _Frames:
-    """Implements WatchFormat."""
+    """The `WatchFormat` that encodes events in a negotiated version, shape and media type."""
 
     def __init__(self, form: Form, *, with_columns: bool) -> None:
         self.form = form

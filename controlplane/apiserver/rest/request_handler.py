@@ -1,8 +1,8 @@
-"""The REST interface as one function: a request in, an answer out, never an exception.
+"""The REST API as one function from a request to a response; it never raises.
 
-    parse the route -> admit by requests in flight -> impersonate, authorise -> the body -> the verb
+    parse the route -> limit requests in flight -> impersonate, authorize -> read the body -> verb
 
-Every error becomes a `Status`. The transports (HTTP, in-process) have authenticated the caller.
+Every error becomes a `Status`. The frontend has already authenticated the caller.
 """
 
 import asyncio
@@ -39,17 +39,17 @@ from podling.kube.objects.errors import ApiError
 log = logging.getLogger(__name__)
 
 REQUEST_SECONDS = 60.0
-"""Until an answer must have begun (upstream's --request-timeout)."""
+"""Seconds within which a response must begin (upstream's --request-timeout)."""
 
 
 class Paths(Protocol):
-    """Serves what is no resource: health, version, discovery, metrics."""
+    """The handler of non-resource paths: health, version, discovery and metrics."""
 
     async def handle(self, request: ApiRequest, route: Route) -> ApiResponse: ...
 
 
 class RequestHandler:
-    """Answers requests."""
+    """Limits, authorizes and dispatches API requests."""
 
     def __init__(
         self,
@@ -83,9 +83,9 @@ class RequestHandler:
         }
 
     async def handle(self, request: ApiRequest, body: Body | None = None) -> ApiResponse:
-        """Answer one request. A stream in the answer has yet to be written.
+        """Handle one request. If the response has a stream, the caller still has to write it.
 
-        With `body`, it is read later: only after the request is authorised.
+        A `body` that is passed here is read only after the request is authorized.
         """
         loop = asyncio.get_running_loop()
         began = loop.time()
@@ -118,9 +118,9 @@ class RequestHandler:
                 raise _timed_out(route.verb, seconds) from None
 
     async def authorize(self, request: ApiRequest, route: Route) -> ApiRequest:
-        """The request, as the user whom its caller impersonates.
+        """Authorize a request, and return it with the impersonated user in place, if there is one.
 
-        Raises errors.Forbidden. For frontends that answer without `handle`.
+        Raises errors.Forbidden. Frontends that bypass `handle` call this themselves.
         """
         if request.impersonated is not None:
             attributes = routes.attributes(request.user, route)
@@ -159,7 +159,7 @@ class RequestHandler:
 
 
 def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:
-    """What the client is told; a bug is logged."""
+    """Convert an exception into the error for the client; an unexpected one is logged."""
     if isinstance(error, ApiError):
         return error
     if isinstance(error, StorageError):
@@ -169,7 +169,7 @@ def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:
 
 
 def error_response(error: ApiError) -> ApiResponse:
-    """The Status, with the headers that clients act on."""
+    """Return an error as a Status response, with Retry-After if it has one."""
     headers = {"Retry-After": str(error.retry_after)} if error.retry_after else {}
     return json_response(error.to_status(), error.code, headers)
 

@@ -1,9 +1,9 @@
-"""What every response gets: the negotiated media type, and common headers.
+"""Finishes every response: converts it to the negotiated media type, and adds common headers.
 
-The verbs answer in JSON, except lists and watches, which are written in their form while they are
-made. Here JSON becomes YAML or protobuf, is indented for people, or gets the newline that it ends
-with; what is long is compressed, unless it is a watch, whose events would be late.
-Source: k8s.io/apiserver `endpoints/handlers/responsewriters` and the filters before it.
+Handlers produce JSON, except for lists and watches, which are rendered in their final format. Here
+JSON becomes YAML or protobuf, is indented for people, or gets its final newline. Long responses are
+compressed, except watches, whose events would be delayed. Source: k8s.io/apiserver
+`endpoints/handlers/responsewriters` and its filters.
 """
 
 import zlib
@@ -27,33 +27,36 @@ from podling.kube.encoding import protobuf_encoder, strict_json, yaml_writer
 from podling.kube.objects.errors import NotAcceptable
 
 GZIP_FROM = 128 << 10
-"""Bytes."""
+"""The size in bytes from which a response is compressed."""
 GZIP_LEVEL = 1
-"""The quickest."""
+"""The fastest compression level."""
 _GZIP_WINDOW = zlib.MAX_WBITS | 16
 BYTES_OF_A_VALUE = 256
-"""Of bytes that are compressed, as much work as one value of JSON."""
+"""The number of bytes whose compression costs as much as processing one JSON value."""
 _INDENTED_FOR = ("curl", "Wget", "Mozilla/5.0")
-"""User agents that show their answers to people."""
+"""The user agents that get indented JSON, because people read their output."""
 
 
 Observer = Callable[[Route, bool, int, float], None]
-"""Called for every request that was answered: route, whether its resource is served, status,
-seconds until the answer began."""
+"""Called for each request with its route, whether its resource is served, the status code, and the
+seconds until the response began.
+"""
 
 
 class Responses:
-    """Finishes answers, and knows who observes them."""
+    """Encodes and compresses responses, and holds the observer that records request metrics."""
 
     def __init__(self, heavy: HeavyWork, ids: Callable[[], str], observe: Observer) -> None:
         self.observe = observe
         self._heavy = heavy
         self._server = ids()[:-12]
-        """What the ids of all its requests begin with; a random one for each takes longer."""
+        """The prefix of this server's Audit-Ids. A counter follows it, since random IDs are
+        slower.
+        """
         self._count = 0
 
     async def finish(self, request: ApiRequest, route: Route, response: ApiResponse) -> ApiResponse:
-        """The answer as it is sent."""
+        """Return the response in its final form, with headers, media type and compression."""
         self._count += 1
         headers = {
             "Audit-Id": request.header("audit-id") or f"{self._server}{self._count:012x}",
@@ -74,7 +77,7 @@ class Responses:
     async def _encoded(
         self, request: ApiRequest, media_type: str, body: bytes
     ) -> tuple[str, bytes]:
-        """One object in the media type that the client takes."""
+        """Convert a JSON object to the negotiated media type. Returns the type and the bytes."""
         if media_type == JSON and not _is_indented(request):
             return JSON, body if body.endswith(b"\n") else body + b"\n"
         weight = strict_json.weigh(body)
@@ -103,9 +106,9 @@ class Responses:
 
 
 def _is_object(route: Route, response: ApiResponse) -> bool:
-    """An object of the API, discovery and every Status included.
+    """Return whether a response body is an API object, a discovery document or a Status.
 
-    Not so `/version`, say, nor what a proxied server says.
+    The bodies of `/version` and of proxied responses, for example, are not.
     """
     if route.subresource == "proxy":
         return False
@@ -113,7 +116,7 @@ def _is_object(route: Route, response: ApiResponse) -> bool:
 
 
 def _media_type(accept: str) -> str:
-    """What has no other encoding is sent as JSON, including the error that says so."""
+    """Choose the media type for a plain object, falling back to JSON if none is acceptable."""
     try:
         return negotiation.negotiate(accept, ONLY_PLAIN, OBJECT_TYPES).media_type
     except NotAcceptable:
@@ -141,7 +144,7 @@ def _gzip(body: bytes) -> bytes:
 
 
 class _GzipSink:
-    """Implements messages.Sink: compresses what is written, piece by piece."""
+    """A `messages.Sink` that compresses data with gzip as it is written."""
 
     def __init__(self, sink: Sink) -> None:
         self._sink = sink
@@ -155,7 +158,7 @@ class _GzipSink:
         self._sink.write(self._compressor.compress(data))
 
     def end(self) -> None:
-        """Write what is left."""
+        """Flush the compressor at the end of the response."""
         self._sink.write(self._compressor.flush())
 
     async def drain(self) -> None:

@@ -1,4 +1,4 @@
-"""Which record serves a route, if any."""
+"""Finds the resource record that serves a route, and checks that it supports the verb."""
 
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue

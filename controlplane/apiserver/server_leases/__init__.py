@@ -1,8 +1,8 @@
-"""Which API servers live, and the endpoints of the Service `kubernetes` that follow from it.
+"""Tracks the live API servers, and publishes them as the endpoints of the Service `kubernetes`.
 
-Every server keeps a key in the store that dies with it (`own_lease`), and every server makes the
-EndpointSlices of the Service say whose keys there are (`slice_plan`). May live here: what API
-servers do to know of each other. Must not: the Service itself, which `bootstrap` makes.
+Each server keeps a leased key in the store (`own_lease`), and reconciles the Service's
+EndpointSlices with the keys that exist (`slice_plan`). The Service itself is created by
+`bootstrap`.
 
 Source: kube-apiserver's lease endpoint reconciler (--endpoint-reconciler-type=lease).
 """

@@ -1,8 +1,8 @@
-"""What must be written for the control plane's components to be seen as pods. Pure.
+"""Plans the pods that represent the control-plane components in `kube-system`. Pure.
 
-They are mirror pods in `kube-system`, as kubeadm's clusters have them: no kubelet runs them, and
-their node is a replica, which is no Node. Each server makes those of its own replica and reports
-how they do; of the others it reports whether they are ready, by whether their API server lives.
+They are mirror pods, as in a kubeadm cluster, but no kubelet runs them and their `nodeName` is a
+replica, not a Node. Each server creates the pods of its own replica and reports their status. It
+marks the pods of another replica as not ready when that replica's API server is not alive.
 """
 
 import copy
@@ -29,15 +29,15 @@ CONDITIONS = ("PodReadyToStartContainers", "Initialized", "PodScheduled", *READI
 
 @dataclass(frozen=True, slots=True)
 class ReplicaComponents:
-    """The components of one replica, which live and die together."""
+    """Describes the control-plane components of one replica, which run and fail together."""
 
     replica: str
-    """Its name, such as `replica-1`."""
+    """The replica's name, such as `replica-1`."""
     endpoint: Endpoint
-    """Of its API server."""
+    """The endpoint of the replica's API server."""
     image: str
     started: float
-    """Seconds since 1970."""
+    """The Unix time at which the replica started."""
     members: Set[str] | None = None
     """Names of the replicas that the cluster has, if they are known; the set may change."""
 
@@ -48,11 +48,11 @@ def concerns(name: str, labels: Mapping[str, str]) -> bool:
 
 
 def planner(own: ReplicaComponents) -> Plan:
-    """The plan of the server that belongs to these components."""
+    """Return the function that plans the pod writes of the server on this replica."""
     wanted = {meta.name(pod): pod for pod in (_pod(own, name) for name in COMPONENTS)}
 
     def plan(living: Collection[Endpoint], found: Iterable[Object]) -> list[Write]:
-        """`found` are those that `concerns` names, as they are now."""
+        """Plan the writes, given the current pods that `concerns` selects in `found`."""
         pods = {meta.name(pod): pod for pod in found}
         writes: list[Write] = [Create(pod) for name, pod in wanted.items() if name not in pods]
         alive = {str(endpoint) for endpoint in living}
@@ -93,7 +93,7 @@ def _as_stored(status: Object | None) -> Object:
 
 
 def _not_ready(status: Object) -> Object:
-    """Of a replica that does not answer; when it does again, it reports so itself."""
+    """Return a not-ready copy of a silent replica's pod status; it restores its own when back."""
     status = copy.deepcopy(status)
     for condition in status.get("conditions", ()):
         if condition["type"] in READINESS:

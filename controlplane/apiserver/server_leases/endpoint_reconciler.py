@@ -1,12 +1,12 @@
-"""Reconciles the endpoints of the Service `kubernetes` with the API servers that live.
+"""Reconciles the endpoints of the Service `kubernetes` with the live API servers.
 
-    every 10 s      renew the own key, list the keys of all, and make the EndpointSlices and the
-                    Endpoints of the Service `kubernetes` say the same; then the components' pods
-    at the end      remove the own key, and make them say the same
+    every 10 s    renew this server's key, list all keys, and update the Service's
+                  EndpointSlices and Endpoints to match; then update the component pods
+    at shutdown   remove this server's key, and update them again
 
-These objects are read before the keys are listed, and replaced only in the state in which they were
-read. So of two servers that do this concurrently one gets a conflict and reads again, and none
-overwrites what was written by a server that had seen newer keys.
+The objects are read before the keys are listed, and replaced by compare-and-swap. So when two
+servers race, one gets a conflict and reads again, and neither overwrites the work of a server that
+had seen newer keys.
 """
 
 import asyncio
@@ -39,13 +39,13 @@ log = logging.getLogger(__name__)
 ATTEMPTS = 5
 """Attempts at reading and writing the objects when writes conflict."""
 TRY_SECONDS = 2.0
-"""How long one try may take: a second one must still come before the lease ends."""
+"""The timeout of one attempt, short enough for a second one before the lease expires."""
 LATER_SECONDS = 1.0
-"""After the start, while nodes register, before writing what nothing waits for."""
+"""Seconds after startup by which non-urgent writes are delayed, while nodes register."""
 FAILURES_LOGGED = 3
-"""Failures in a row after which one is logged, once: a store may change its leader before."""
+"""Consecutive failures after which one is logged; fewer may be just a leader election."""
 SILENT_LEASES = 3
-"""Lengths of a lease for which a key may exist that is not renewed."""
+"""The number of lease lengths for which a key may exist without being renewed."""
 
 _QUICKER = (errors.Conflict, errors.AlreadyExists, errors.NotFound)
 """The errors of a write that lost to a concurrent one."""
@@ -60,21 +60,21 @@ Plan = Callable[[Collection[Endpoint], Iterable[Object]], list[Write]]
 
 @dataclass(frozen=True, slots=True)
 class PublishedKind:
-    """Objects of one kind that list the servers that live."""
+    """Reads and writes the objects of one kind that list the live API servers."""
 
     registry: Registry
     cache: WatchCache
     resource: Resource
     call: Callable[[], Call]
-    """In whose name they are written."""
+    """Creates the `Call`, and so the user, for each write."""
     concerns: Concerns
     plan: Plan
     namespace: str = slice_plan.NAMESPACE
     status: bool = False
-    """What is replaced, and written after a creation, is the status."""
+    """Whether updates go to the status subresource, which is also written after a create."""
 
     def read(self) -> list[Object]:
-        """Perhaps an older state of them; a write to that is refused."""
+        """Return the objects from the watch cache. If they are stale, a later write conflicts."""
         prefix = self.resource.storage_range(self.namespace)
         return [
             entry.decode()
@@ -83,7 +83,9 @@ class PublishedKind:
         ]
 
     async def write(self, write: Write) -> None:
-        """Raises one of _QUICKER if the object is not in the state that was read."""
+        """Carry out a planned write. Raises a conflict error if the object changed since it was
+        read.
+        """
         name, version = meta.name(write.obj), meta.resource_version(write.obj)
         match write:
             case Create(obj):
@@ -112,7 +114,7 @@ class PublishedKind:
 
 
 class EndpointReconciler:
-    """Runs from `start` to `stop`."""
+    """Renews this server's lease and publishes the live servers, from `start` to `stop`."""
 
     def __init__(
         self,
@@ -125,9 +127,9 @@ class EndpointReconciler:
         backoff: Backoff,
         on_death: OnDeath,
     ) -> None:
-        """`deferred`: what neither the start nor the shutdown waits for."""
+        """`deferred` are the kinds whose writes neither startup nor shutdown waits for."""
         self.tried = asyncio.Event()
-        """Set after the first attempt, even a failed one: a full store can still be read."""
+        """Set after the first attempt, even a failed one, since a full store can still be read."""
         self._own = own
         self._timings = timings
         self._storage = storage
@@ -142,7 +144,7 @@ class EndpointReconciler:
         self._tasks.spawn(self._run(), name="announce")
 
     async def stop(self) -> None:
-        """Also if it was never started."""
+        """Stop, and withdraw this server's endpoint. Safe to call without `start`."""
         began = bool(self._tasks)
         await self._tasks.close()
         if began and (why := await _try(self.withdraw, self._timings.withdrawal)):
@@ -152,17 +154,20 @@ class EndpointReconciler:
             )  # fmt: skip
 
     async def announce(self) -> None:
-        """Raises ApiError, StorageError or TimeoutError."""
+        """Renew this server's lease and publish its endpoint.
+
+        Raises ApiError, StorageError or TimeoutError.
+        """
         await self._own.renew()
         await self._reconcile(self._published, {self._own.endpoint})
 
     async def withdraw(self) -> None:
-        """The reverse of `announce`."""
+        """Remove this server's lease, and its endpoint from the published objects."""
         await self._own.remove()
         await self._reconcile(self._published, set())
 
     async def report(self) -> None:
-        """Reconcile what nothing waits for. Raises as `announce` does."""
+        """Reconcile the deferred kinds. Raises the same errors as `announce`."""
         if self._deferred:
             await self._reconcile(self._deferred, {self._own.endpoint})
 
@@ -217,7 +222,7 @@ class EndpointReconciler:
 
 
 async def _try(work: Callable[[], Awaitable[None]], seconds: float) -> str:
-    """Why it did not work; empty if it did."""
+    """Run `work` with a timeout. Returns the reason for its failure, or "" on success."""
     try:
         async with asyncio.timeout(seconds):
             await work()

@@ -1,6 +1,6 @@
-"""What must be written for the Endpoints of `kubernetes` to list the servers that live. Pure.
+"""Plans the writes that make the Endpoints of `kubernetes` list the live API servers. Pure.
 
-They say the same as its EndpointSlices, to clients that do not know those.
+The Endpoints repeat the EndpointSlices, for clients that do not read those.
 """
 
 from collections import defaultdict
@@ -18,7 +18,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 LABELS = {"endpointslice.kubernetes.io/skip-mirror": "true"}
-"""The slices are written beside them."""
+"""Turns mirroring off, because the server writes the EndpointSlices itself."""
 
 
 def concerns(name: str, labels: Mapping[str, str]) -> bool:
@@ -27,7 +27,7 @@ def concerns(name: str, labels: Mapping[str, str]) -> bool:
 
 
 def plan(living: Collection[Endpoint], found: Iterable[Object]) -> list[Write]:
-    """`found` are those that `concerns` names, as they are now."""
+    """Plan the writes, given the current Endpoints that `concerns` selects in `found`."""
     subsets = _subsets(living)
     now = next(iter(found), None)
     if now is None:
@@ -41,7 +41,7 @@ def plan(living: Collection[Endpoint], found: Iterable[Object]) -> list[Write]:
 
 
 def _subsets(living: Collection[Endpoint]) -> list[Object]:
-    """One for each port."""
+    """Return the Endpoints subsets of the live servers, one for each port."""
     addresses: dict[int, list[Object]] = defaultdict(list)
     for endpoint in sorted(set(living)):
         addresses[endpoint.port].append({"ip": endpoint.address})

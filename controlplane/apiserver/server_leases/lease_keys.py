@@ -1,12 +1,12 @@
 """The lease keys of API servers in the store. Pure.
 
-    /registry/masterleases/10.0.0.1:6443      this server
+    /registry/masterleases/10.0.0.1:6443      a Podling server
     /registry/masterleases/[fd00::1]:6443     the same with an IPv6 address
-    /registry/masterleases/10.0.0.1           a kube-apiserver, which has one for an IP address
+    /registry/masterleases/10.0.0.1           a kube-apiserver
 
-kube-apiserver takes it that all servers of a cluster have one port and an address each. Several of
-ours may well be on one machine, so their keys have the port too. Both kinds of key can be under one
-prefix: kube-apiserver never looks at a key's name, but at the value, which is an Endpoints object.
+kube-apiserver assumes that all servers have the same port and different addresses. Several Podling
+servers may share a machine, so their keys include the port. Both kinds of key can coexist, because
+kube-apiserver reads only the value, which is an Endpoints object.
 """
 
 import ipaddress
@@ -20,7 +20,7 @@ PORT_MAX = 0xFFFF
 
 @dataclass(frozen=True, slots=True, order=True)
 class Endpoint:
-    """Where one API server can be reached."""
+    """The address and port of one API server."""
 
     address: str
     port: int
@@ -35,7 +35,7 @@ def key(endpoint: Endpoint) -> bytes:
 
 
 def value(endpoint: Endpoint, uid: str) -> bytes:
-    """What kube-apiserver can read; `uid` identifies this process of the server."""
+    """Return a lease key's value in kube-apiserver's format; `uid` identifies this process."""
     return orjson.dumps(
         {
             "kind": "Endpoints",
@@ -52,7 +52,7 @@ def value(endpoint: Endpoint, uid: str) -> bytes:
 
 
 def parse(found: bytes, port: int) -> Endpoint | None:
-    """Whose key it is; `port` is for those that have none. None: no API server's."""
+    """Return the endpoint in a lease key, or None if it has none. `port` is the default port."""
     name = found.removeprefix(PREFIX).decode(errors="replace")
     try:
         return Endpoint(str(ipaddress.ip_address(name)), port)

@@ -1,7 +1,7 @@
-"""The key of this API server, which lives as long as the server renews it.
+"""This API server's lease key, which exists as long as the server renews it.
 
-A new lease is granted each time, as kube-apiserver does: so a store will do that keeps no lease
-alive on request, and each key shows by its revision that its server goes on (`stale_leases`).
+Each renewal grants a new lease, as in kube-apiserver. So the store need not support keep-alives,
+and the key's revision shows that its server is still running (`stale_leases`).
 """
 
 from dataclasses import dataclass
@@ -11,23 +11,23 @@ from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.interface import Storage, Unavailable
 
 ATTEMPTS = 3
-"""Attempts at writing the key if another server writes it, which only a misconfigured one does."""
+"""Attempts at writing the key when another, misconfigured, server writes it too."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeaseTimings:
-    """In seconds; the first two are kube-apiserver's figures."""
+    """The timings of a server's lease in seconds; length and renewal are kube-apiserver's."""
 
     length: int = 15
-    """After a server's death, its key exists for at most this long."""
+    """The longest time that a key outlives its server."""
     renewal: float = 10.0
-    """Between two renewals, and two reads of the other servers' keys."""
+    """The interval between renewals, and between reads of the other servers' keys."""
     withdrawal: float = 1.0
-    """How long a server that stops waits for a store that may be gone already."""
+    """The time that a stopping server waits for the store, which may be gone already."""
 
 
 class OwnLease:
-    """Raises StorageError."""
+    """Writes and removes this server's lease key. Its methods raise StorageError."""
 
     def __init__(self, endpoint: Endpoint, uid: str, length: int, storage: Storage) -> None:
         """`uid` identifies this process among earlier and later ones at the same `endpoint`."""
@@ -37,10 +37,10 @@ class OwnLease:
         self._length = length
         self._storage = storage
         self._revision = 0
-        """Of the key, as far as is known."""
+        """The last known revision of the key."""
 
     async def renew(self) -> None:
-        """Write the key, also in the place of an earlier life's."""
+        """Write the key with a new lease, replacing one that an earlier process left behind."""
         lease = await self._storage.grant_lease(self._length)
         for _ in range(ATTEMPTS):
             result = await self._storage.put(
@@ -57,7 +57,7 @@ class OwnLease:
         raise Unavailable(f"another API server says that it is {self.endpoint}, too")
 
     async def remove(self) -> None:
-        """Remove the key unless another process has taken it over, or it has died already."""
+        """Remove the key, unless it has expired or another process has taken it over."""
         found = (await self._storage.get(self.key)).kv
         if found is not None and found.value == self._value:
             await self._storage.delete(self.key, expected_revision=found.mod_revision)

@@ -1,14 +1,14 @@
-"""What must be written for the EndpointSlices of `kubernetes` to list the servers that live. Pure.
+"""Plans the writes that make the EndpointSlices of `kubernetes` list the live servers. Pure.
 
-A slice has one list of ports for all its addresses, so there is one for each port and family of
-addresses. Worked example: 10.0.0.1:6443, 10.0.0.2:6443 and 10.0.0.2:6444 live.
+A slice has one list of ports for all its addresses, so there is one slice for each port and address
+family. For servers at 10.0.0.1:6443, 10.0.0.2:6443 and 10.0.0.2:6444:
 
     kubernetes              10.0.0.1, 10.0.0.2    port 6443
     kubernetes-ipv4-6444    10.0.0.2              port 6444
 
-The one that is called as the Service keeps its port while any server has it. Every other slice of
-the Service is removed. Where all servers have one port, which is the only case that kube-apiserver
-knows, its slice is the same to the letter, so that neither corrects the other.
+The slice named `kubernetes` keeps its port while any server uses it. Any other slice of the Service
+is removed. If all servers have one port, the only case that kube-apiserver supports, the slice is
+identical to kube-apiserver's, so the two do not overwrite each other.
 """
 
 from collections import defaultdict
@@ -33,7 +33,7 @@ class Create:
 
 @dataclass(frozen=True, slots=True)
 class Replace:
-    """It carries the resourceVersion of the state that it replaces, and of no other."""
+    """A planned update, which carries the resourceVersion of the state that it replaces."""
 
     obj: Object
 
@@ -47,7 +47,7 @@ Write = Create | Replace | Remove
 
 
 class Group(NamedTuple):
-    """What the addresses of one slice have in common."""
+    """The address family and port that all addresses in one EndpointSlice share."""
 
     address_type: str
     port: int
@@ -60,9 +60,9 @@ def concerns(name: str, labels: Mapping[str, str]) -> bool:
 
 
 def plan(living: Collection[Endpoint], slices: Iterable[Object]) -> list[Write]:
-    """What to write, in this order; `slices` are those that `concerns` names, as they are now.
+    """Return the writes to make, given the current `slices` that `concerns` selects.
 
-    No address of a server that goes on living is missing in between.
+    They are ordered so that the address of a live server is never missing in between.
     """
     now = {meta.name(obj): obj for obj in slices}
     wanted = _wanted(living, now.get(SERVICE))
@@ -76,7 +76,7 @@ def plan(living: Collection[Endpoint], slices: Iterable[Object]) -> list[Write]:
 
 
 def _wanted(living: Collection[Endpoint], first: Object | None) -> dict[str, Object]:
-    """The slices that there should be, by name; `first` is the one called as the Service."""
+    """Return the desired slices by name; `first` is the existing slice named `kubernetes`."""
     groups: dict[Group, list[str]] = defaultdict(list)
     for endpoint in sorted(set(living)):
         groups[_group(endpoint)].append(endpoint.address)

@@ -1,13 +1,13 @@
-"""Detects server keys that are neither renewed nor expired by the store. Pure.
+"""Detects API server keys that are no longer renewed but do not expire. Pure.
 
-A server's key dies with its lease. But a store that was restored from a backup, or copied key by
-key, may have keys whose lease it does not know: they would remain forever, and send clients to
-servers that are long gone (kubernetes/kubernetes#86812). So each server also sees for itself that
-the others renew their keys, by its own clock.
+A key normally expires with its lease. But a store that was restored from a backup, or copied key by
+key, may have keys whose lease it does not know. They would send clients to dead servers forever
+(kubernetes/kubernetes#86812). So each server also checks, by its own clock, that the others renew
+their keys.
 
-Worked example, `step=10`, `longest=45`: a key has revision 7 at every look from 0 s on. After looks
-at 0, 10, 20, 30, 40 and 50 s it has been silent for 50 s, which is too long. Had the store been
-away from 10 s to 600 s, the look at 600 s would count as one step, 10 s: no server could renew.
+Example with `step=10` and `longest=45`: a key that has the same revision in the checks at 0, 10,
+20, 30, 40 and 50 s has been silent for 50 s, and is stale. If the store was down from 10 s to 600
+s, the check at 600 s counts as only one step, because no server could renew.
 """
 
 from collections.abc import Iterable
@@ -16,14 +16,14 @@ from podling.controlplane.apiserver.storage.interface import KeyValue
 
 
 class StaleLeases:
-    """For how long each key has had the revision that it has."""
+    """Tracks how long each lease key has had its current revision."""
 
     def __init__(self, step: float, longest: float) -> None:
         """In seconds: `step` is the most that one check counts, `longest` the age limit."""
         self._step = step
         self._longest = longest
         self._seen: dict[bytes, tuple[int, float]] = {}
-        """Revision, and seconds since it was first seen."""
+        """For each key, its revision and the seconds since that revision was first seen."""
         self._looked_at: float | None = None
 
     def look(self, keys: Iterable[KeyValue], now: float) -> list[KeyValue]:

@@ -1,6 +1,6 @@
-"""The API server's side of the store: etcd's terms, as an interface and over the etcd protocol.
+"""The API server's interface to the store, in etcd's terms, and its etcd implementation.
 
-`interface` is what everything above depends on; `etcd_storage` implements it over gRPC, and passes
-the same contract suite as the other implementations. May live here: what knows keys, revisions and
-leases. Must not: what a kind allows, or how a client wants to see it.
+The rest of the server depends only on `interface`. `etcd_storage` implements it over gRPC, and
+passes the same contract suite as the other implementations. This package knows keys, revisions and
+leases, but not the rules of kinds or the formats of responses.
 """

@@ -1,4 +1,4 @@
-"""What the store refuses or fails to do, in the API's terms. Pure."""
+"""Converts storage errors into API errors. Pure."""
 
 from podling.controlplane.apiserver.storage import interface as storage
 from podling.kube.objects import errors
@@ -6,10 +6,10 @@ from podling.kube.objects.errors import ApiError
 
 
 def to_api_error(error: storage.StorageError) -> ApiError:
-    """The answer to a request that the store failed.
+    """Return the API error for a storage error.
 
-    Only an answer with Retry-After is repeated by clients on their own. A write of unknown outcome
-    has none: it may have happened, and only its author knows whether it may be done twice.
+    Clients retry on their own only if there is a Retry-After. A write with an unknown outcome has
+    none, because only its author knows whether it is safe to repeat.
     """
     match error:
         case storage.OutcomeUnknown():

@@ -1,9 +1,9 @@
-"""Compacts the store, one period behind the present revision.
+"""Compacts the store periodically, one period behind the current revision.
 
-Every server wakes once a period, and one of them compacts: the one whose compare-and-swap on
-`compact_rev_key` succeeds. It compacts to the revision that the key has held since the last period,
-so that five minutes of history are always kept for lists and watches that go on. Source:
-k8s.io/apiserver's storage/etcd3/compact.go.
+Every server wakes once a period, and the one whose compare-and-swap on `compact_rev_key` succeeds
+compacts to the revision recorded in the previous period. So a period of history (five minutes by
+default) is always kept for paginated lists and resumed watches. Source: k8s.io/apiserver's
+storage/etcd3/compact.go.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ KEY = b"compact_rev_key"
 
 
 class Compactor:
-    """Run it as a task."""
+    """Compacts the store's history once a period. Run `run` as a task."""
 
     def __init__(self, storage: Storage, period: float) -> None:
         self._storage = storage

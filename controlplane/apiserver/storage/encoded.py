@@ -1,14 +1,13 @@
-"""Objects as bytes, and how the store's bytes become the ones that clients see. Pure.
+"""Converts between objects, the bytes in the store, and the bytes that clients get. Pure.
 
-The store holds an object as JSON without its resourceVersion, because that is the revision of the
-write itself. Everything written here begins like this, so that the revision can be put in without
-decoding the object:
+The store holds an object as JSON without its resourceVersion, which is the revision of the write
+itself. Every value starts the same way, so the revision can be inserted without decoding:
 
     {"kind":"Pod","apiVersion":"v1","metadata":{"name":...          as stored
     {"kind":"Pod","apiVersion":"v1","metadata":{"resourceVersion":"42","name":...    as served
 
-Values that another program wrote (a kube-apiserver: protobuf, or JSON in another order) are decoded
-and encoded again. Layout of keys and values: kube-apiserver's storage package.
+Values that a kube-apiserver wrote (protobuf, or JSON in another order) are decoded and encoded
+again. The layout of keys and values is that of kube-apiserver's storage package.
 """
 
 from collections.abc import Callable, Mapping
@@ -34,31 +33,31 @@ Restore = Callable[[Object], None]
 
 
 class Undecodable(ValueError):
-    """A value in the store that is no Kubernetes object."""
+    """A value in the store that is not a Kubernetes object."""
 
 
 class Encoded(Struct, frozen=True):
-    """One object at one revision: its bytes, and beside them what it is selected by."""
+    """One object at one revision, as JSON bytes, with the labels and fields that selectors use."""
 
     key: bytes
-    """In the store."""
+    """The object's key in the store."""
     revision: int
     value: bytes
-    """JSON, resourceVersion included."""
+    """The object as JSON, including its resourceVersion."""
     head: int
-    """Where in `value` the text `"resourceVersion"` begins."""
+    """The offset of `"resourceVersion"` in `value`."""
     labels: Mapping[str, str]
     fields: Mapping[str, str]
-    """Selectable fields of the kind."""
+    """The values of the kind's selectable fields."""
     stored: bytes = b""
-    """The value in the store, where clients see another; empty otherwise."""
+    """The value in the store if it differs from what clients see; empty otherwise."""
 
     def __repr__(self) -> str:
-        """Without the value, which may be a Secret."""
+        """Leave out the value, which may be a Secret."""
         return f"Encoded({self.key!r}, {self.revision})"
 
     def at(self, revision: int) -> bytes:
-        """The same object with another resourceVersion: what a DELETED event shows."""
+        """Return the JSON with another resourceVersion, as a DELETED event needs it."""
         rest = self.value.index(b'"', self.head + len(b'"resourceVersion":"')) + 1
         return b'%b"resourceVersion":"%d"%b' % (
             self.value[: self.head],
@@ -67,11 +66,13 @@ class Encoded(Struct, frozen=True):
         )
 
     def key_value(self) -> KeyValue:
-        """As if read from the store, but without creation, count of writes and lease."""
+        """Return the entry as a store value, with zero for its create revision, version and
+        lease.
+        """
         return KeyValue(self.key, self.stored or self.value, 0, self.revision, 0, 0)
 
     def decode(self) -> Object:
-        """A fresh copy that belongs to the caller."""
+        """Decode the object into a new copy that the caller may modify."""
         decoded: Object = orjson.loads(self.value)
         return decoded
 
@@ -89,7 +90,7 @@ def dump(obj: Object) -> bytes:
 
 
 def load(kind: Kind, kv: KeyValue, restore: Restore | None = None) -> Object:
-    """The object in a value of the store, with its resourceVersion. Raises Undecodable."""
+    """Decode a stored value into an object with its resourceVersion. Raises Undecodable."""
     try:
         obj = (
             protobuf.decode(kv.value)
@@ -115,7 +116,7 @@ def load(kind: Kind, kv: KeyValue, restore: Restore | None = None) -> Object:
 def encode(
     kind: Kind, selectable: SelectableFields, kv: KeyValue, restore: Restore | None = None
 ) -> Encoded:
-    """The bytes and the selectable parts of a value of the store. Raises Undecodable."""
+    """Turn a stored value into a watch cache entry. Raises Undecodable."""
     obj, stored = load(kind, kv, restore), b""
     if restore is not None and (shown := dump(obj)) != kv.value:
         kv, stored = kv._replace(value=shown), kv.value
@@ -132,7 +133,7 @@ def encode(
 
 
 def _labels(given: Any) -> Mapping[str, str]:
-    """The labels and fields to select by, of objects that may be malformed in the store."""
+    """Return the string entries of a stored label map, which may be malformed."""
     if type(given) is not dict:
         return _NO_LABELS
     if _TEXTS.issuperset(map(type, given.values())):
@@ -157,7 +158,7 @@ def serve(kind: Kind, kv: KeyValue, obj: Object | None = None) -> tuple[bytes, i
 
 
 def is_current(kind: Kind, kv: KeyValue) -> bool:
-    """Whether a value has been written by us, and in this version of the kind."""
+    """Return whether Podling wrote a stored value, and in this version of the kind."""
     return kv.value.startswith(_head(kind.kind, kind.api_version))
 
 

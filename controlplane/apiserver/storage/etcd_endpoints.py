@@ -1,8 +1,8 @@
-"""The members of an etcd: requests go to them in turn, and pass over those that do not answer.
+"""Spreads requests over the members of an etcd cluster, avoiding unresponsive ones.
 
-A channel for each member, as in etcd's own client: a member is verified by its own name, and which
-one has failed is known. A read that failed goes to the next member; so does a write that
-certainly never left. Any other write without an answer may have happened, and is not repeated.
+Each member has its own channel, as in etcd's client, so it is verified by its own name and a
+failure can be attributed to it. A failed read goes to the next member, and so does a write that was
+certainly never sent. Any other unanswered write may have happened, and is not repeated.
 """
 
 import asyncio
@@ -31,10 +31,11 @@ OPTIONS = (
     ("grpc.enable_http_proxy", 0),
 )
 OF_SOCKETS = (("grpc.ssl_target_name_override", "localhost"),)
-"""A socket's path is no name that a certificate could have."""
+"""Channel options for Unix sockets, whose path cannot be a name in a certificate."""
 AVOID_SECONDS = 30.0
-"""How long a member that did not answer is tried last. A timeout is expensive: a write without an
-answer may have happened, and must not be repeated."""
+"""Seconds for which an unresponsive member is tried last. Timeouts are costly, because an
+unanswered write must not be repeated.
+"""
 
 NO_ANSWER = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
@@ -49,9 +50,9 @@ class EtcdConfig:
     endpoints: Sequence[str]
     """`host:port` of each member, or `unix:path`."""
     secure: bool = False
-    """Over TLS."""
+    """Whether to connect with TLS."""
     root_certificates: bytes | None = None
-    """PEM; None: those that gRPC trusts by itself."""
+    """The CA bundle in PEM; None uses gRPC's default roots."""
     certificate: bytes | None = None
     key: bytes | None = field(default=None, repr=False)
     timeout: float = 10.0
@@ -61,7 +62,7 @@ class EtcdConfig:
 
 
 class EtcdMember:
-    """One member, as a client sees it."""
+    """The gRPC channel to one etcd member, and its stubs."""
 
     def __init__(self, address: str, channel: grpc.aio.Channel) -> None:
         self.address = address
@@ -74,7 +75,7 @@ class EtcdMember:
 
 
 class EtcdEndpoints:
-    """Connected from `start` to `stop`; a connection is made when it is first used."""
+    """The connections to an etcd cluster, from `start` to `stop`. Each opens on first use."""
 
     def __init__(self, config: EtcdConfig) -> None:
         if not config.endpoints:
@@ -105,7 +106,10 @@ class EtcdEndpoints:
             await member.channel.close()
 
     async def read(self, rpc: Callable[[EtcdMember], Awaitable[T]]) -> T:
-        """Raises the AioRpcError of the member that was tried last."""
+        """Run a read on one member after another until one responds.
+
+        Raises the AioRpcError of the last member tried.
+        """
         *others, last = self.in_turn()
         for member in others:
             try:
@@ -119,7 +123,10 @@ class EtcdEndpoints:
         return await self._call_one(last, rpc)
 
     async def write(self, rpc: Callable[[EtcdMember], Awaitable[T]]) -> T:
-        """Raises the AioRpcError of the member that was tried last."""
+        """Run a write, moving to the next member only if it was certainly never sent.
+
+        Raises the AioRpcError of the last member tried.
+        """
         *others, last = self.in_turn()
         for member in others:
             try:
@@ -130,14 +137,14 @@ class EtcdEndpoints:
         return await self._call_one(last, rpc)
 
     def in_turn(self) -> list[EtcdMember]:
-        """All members: the next one first, those that did not answer lately last."""
+        """Return all members in round-robin order, with recently unresponsive ones last."""
         self._turn = (self._turn + 1) % len(self._members)
         rotated = self._members[self._turn :] + self._members[: self._turn]
         now = asyncio.get_running_loop().time()
         return sorted(rotated, key=lambda member: member.avoided_until > now)
 
     def avoid(self, member: EtcdMember) -> None:
-        """It did not answer; the others come first for a while."""
+        """Try an unresponsive member last for the next `AVOID_SECONDS`."""
         member.avoided_until = asyncio.get_running_loop().time() + AVOID_SECONDS
 
     async def _call_one(self, member: EtcdMember, rpc: Callable[[EtcdMember], Awaitable[T]]) -> T:

@@ -1,4 +1,4 @@
-"""What an etcd says when it refuses, in the terms of the storage interface. Pure but for gRPC.
+"""Converts etcd's gRPC errors into storage errors.
 
 etcd's clients distinguish errors by their text (api/v3rpc/rpctypes), because several share a code.
 """
@@ -31,7 +31,7 @@ _MEANT: tuple[tuple[str, str], ...] = (
     ("CERTIFICATE_VERIFY_FAILED", "the authority that is trusted has not signed its certificate"),
     ("WRONG_VERSION_NUMBER", "it does not speak TLS: its URL is http, not https"),
 )
-"""What the TLS library says of a connection, and what that mostly comes from."""
+"""Error texts of the TLS library, each with its most likely cause."""
 _UNANSWERED = (
     grpc.StatusCode.UNAVAILABLE,
     grpc.StatusCode.DEADLINE_EXCEEDED,
@@ -46,7 +46,7 @@ def is_compacted(error: grpc.RpcError) -> bool:
 
 
 def to_storage_error(error: grpc.RpcError, *, writing: bool) -> StorageError:
-    """`writing`: the request changes something, so having no answer means not knowing."""
+    """Convert a gRPC error. If `writing`, a missing response means that the outcome is unknown."""
     text = _text(error)
     for part, kind in _BY_TEXT:
         if part in text:

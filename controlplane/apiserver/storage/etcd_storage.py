@@ -52,7 +52,7 @@ def has_reliable_progress(version: str) -> bool:
 
 
 class EtcdStorage:
-    """Component and `podling.controlplane.apiserver.storage.interface.Storage`."""
+    """The component that implements `Storage` with an etcd v3 cluster."""
 
     name = "etcd-client"
 
@@ -61,7 +61,7 @@ class EtcdStorage:
         self._endpoints = EtcdEndpoints(config)
 
     async def start(self) -> None:
-        """Connects when first used."""
+        """Create the channels, which connect on first use."""
         self._endpoints.start()
 
     async def stop(self) -> None:
@@ -175,7 +175,7 @@ class EtcdStorage:
         return watch
 
     async def _version_of(self, member: EtcdMember) -> str:
-        """Empty if the member does not tell. Raises Unavailable."""
+        """Return a member's etcd version, or "" if it does not report one. Raises Unavailable."""
         try:
             status = await member.maintenance.Status(rpc_pb2.StatusRequest(), timeout=self._timeout)
         except grpc.aio.AioRpcError as error:
@@ -211,7 +211,7 @@ class EtcdStorage:
         )
 
     async def _compact_revision(self) -> int:
-        """The oldest revision available: only a watch of compacted history returns it."""
+        """Return the oldest available revision, which only a watch of compacted history reveals."""
         watch = await self.watch(b"\0", b"\0", after_revision=FIRST_REVISION - 1)
         try:
             async with asyncio.timeout(self._timeout):
@@ -229,7 +229,7 @@ class EtcdStorage:
 
 
 class EtcdWatch:
-    """Implements storage.Watch over a stream of its own. gRPC's flow control bounds it."""
+    """A `Watch` on its own gRPC stream, whose flow control limits its buffer."""
 
     def __init__(self, call: Any) -> None:
         self._call = call
@@ -250,7 +250,7 @@ class EtcdWatch:
             raise
 
     async def created(self) -> None:
-        """Wait for the first answer. Raises Compacted."""
+        """Wait until etcd confirms the watch. Raises Compacted."""
         response = await self._receive()
         if response is None:
             raise Unavailable("the watch was closed before it began")
@@ -272,7 +272,7 @@ class EtcdWatch:
         self._call.cancel()
 
     async def _receive(self) -> rpc_pb2.WatchResponse | None:
-        """The next answer, or None if this side has closed."""
+        """Return the next watch response, or None if this side has closed the watch."""
         try:
             response = await self._call.read()
         except grpc.aio.AioRpcError as error:
@@ -295,13 +295,17 @@ class EtcdWatch:
         return answer
 
     def _was_closed(self) -> bool:
-        """Closing cancels the call, and so its reader and writer; their own tasks go on."""
+        """Return whether a CancelledError came from `close`, rather than from canceling this
+        task.
+        """
         task = asyncio.current_task()
         return self._closed and task is not None and not task.cancelling()
 
 
 class AllKeysWatch(EtcdWatch):
-    """A watch of all keys that hands on those in [start, end), and knows its own progress."""
+    """Watches all keys and passes on those in [start, end), so it needs no progress
+    notifications.
+    """
 
     def __init__(self, call: Any, start: bytes, end: bytes, after_revision: int) -> None:
         super().__init__(call)
@@ -319,7 +323,7 @@ class AllKeysWatch(EtcdWatch):
 
 
 def _compare(key: bytes, mod_revision: int) -> rpc_pb2.Compare:
-    """Whether the key is at that revision; 0: it does not exist."""
+    """Return an etcd condition that the key has this mod_revision; 0 means that it is absent."""
     return rpc_pb2.Compare(
         result=rpc_pb2.Compare.EQUAL,
         target=rpc_pb2.Compare.MOD,

@@ -1,7 +1,7 @@
-"""Events die an hour after they were last written, by a lease of the store.
+"""The store leases by which Events expire, by default an hour after their last write.
 
-A lease costs the store a write, so many Events share one: for a minute, or a thousand of them
-(kube-apiserver's figures). The shared lease lives long enough that no Event expires early.
+A lease costs the store a write, so Events share one for up to a minute or a thousand Events, as in
+kube-apiserver. The shared lease is long enough that no Event expires early.
 """
 
 import asyncio
@@ -14,7 +14,7 @@ SHARED_OBJECTS = 1000
 
 
 class EventLeases:
-    """Fits `registry.LeaseFor`."""
+    """The `registry.LeaseFor` that returns a shared lease for Events, and none for other kinds."""
 
     def __init__(self, storage: Storage, ttl_seconds: int) -> None:
         self._storage = storage

@@ -1,12 +1,12 @@
-"""What the API server needs of a store, as plain values and bytes in etcd's terms.
+"""The interface that the API server needs from a store, as plain values in etcd's terms.
 
-Its implementations pass one contract suite: `EtcdStorage` is a client of any etcd v3,
-and the launcher brings our own store, which runs in a process beside this one.
-The calls map to the request shapes that kube-apiserver sends to etcd (staging
-k8s.io/apiserver/pkg/storage/etcd3), so any etcd-compatible store will do.
+All implementations pass one contract suite: `EtcdStorage` is a client of any etcd v3, and
+`podling.programs.adapters` connects Podling's own store. The calls map to the requests that
+kube-apiserver sends to etcd (k8s.io/apiserver/pkg/storage/etcd3), so any etcd-compatible store
+works.
 
-A write that ends in `OutcomeUnknown` may or may not have happened, now or later. It is never
-repeated here: only the caller knows whether that is safe.
+A write that raises `OutcomeUnknown` may have happened, or may still happen. It is never repeated
+here, because only the caller knows whether that is safe.
 """
 
 from collections.abc import AsyncIterator, Sequence
@@ -27,9 +27,9 @@ class KeyValue(NamedTuple):
     mod_revision: int
     """Revision of the write that gave it this value; Kubernetes' resourceVersion."""
     version: int
-    """Counts writes since creation, from 1."""
+    """The number of writes to the key since it was created, starting at 1."""
     lease: int
-    """The lease that the key dies with; 0 for none."""
+    """The lease with which the key expires; 0 for none."""
 
 
 class GetResult(NamedTuple):
@@ -40,31 +40,32 @@ class GetResult(NamedTuple):
 
 class ListResult(NamedTuple):
     kvs: Sequence[KeyValue]
-    """In ascending order of keys."""
+    """The key-value pairs, in ascending key order."""
     total: int
     """Keys in the whole range, whatever the limit."""
     revision: int
-    """The store's revision when it answered, also where an older one was read."""
+    """The store's current revision, even if an older one was read."""
 
 
 class Put(NamedTuple):
-    """A write of one key among several."""
+    """The write of one key in a transaction."""
 
     key: bytes
     value: bytes
     expected_revision: int
-    """The key's mod_revision; 0: it must not exist."""
+    """The mod_revision that the key must have; 0 means that it must not exist."""
     lease: int = 0
 
 
 class WriteResult(NamedTuple):
     succeeded: bool
-    """False: the key's mod_revision was not the expected one, and nothing changed."""
+    """False if the key's mod_revision was not the expected one; then nothing changed."""
     revision: int
-    """Of the write; if it did not succeed, the store's revision when it answered."""
+    """The revision of the write or, if it failed, the store's current revision."""
     current: KeyValue | None
-    """If it did not succeed: the key as it stands (None if it does not exist).
-    If a delete succeeded: what was deleted. Otherwise None."""
+    """After a failure, the key's current value (None if it is absent). After a successful delete,
+    the deleted value. Otherwise None.
+    """
 
 
 class Event(NamedTuple):
@@ -79,10 +80,10 @@ class Event(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class WatchBatch:
-    """All events up to and including `revision` that were not delivered before.
+    """A batch of watch events: all undelivered ones up to and including `revision`.
 
-    In order of revision, then of operations within a transaction; one revision is never split.
-    Without events it is progress: everything up to `revision` has been delivered.
+    Events are ordered by revision, then by operation, and a revision is never split. An empty batch
+    reports progress: everything up to `revision` has been delivered.
     """
 
     events: Sequence[Event]
@@ -90,7 +91,7 @@ class WatchBatch:
 
 
 class StorageError(Exception):
-    """Base of all that a store refuses or fails to do. Nothing changed, unless a subclass says."""
+    """The base class of store failures. Nothing was changed, unless a subclass says otherwise."""
 
 
 class Compacted(StorageError):
@@ -114,7 +115,7 @@ class OutcomeUnknown(StorageError):
 
 
 class TooManyRequests(StorageError):
-    """The store is at its bound of proposals in flight; nothing was written. Try later."""
+    """The store has too many proposals in flight; nothing was written. Try again later."""
 
 
 class TooLarge(StorageError):
@@ -136,7 +137,7 @@ class Watch(Protocol):
     def __aiter__(self) -> AsyncIterator[WatchBatch]: ...
 
     async def request_progress(self) -> None:
-        """Request a batch, empty if need be, whose revision is at least the store's present one."""
+        """Request a batch, possibly empty, whose revision is at least the store's current one."""
 
     async def close(self) -> None: ...
 
@@ -145,7 +146,7 @@ class Storage(Protocol):
     """Linearizable reads and compare-and-swap writes over a flat, ordered space of keys."""
 
     async def get(self, key: bytes) -> GetResult:
-        """The key as it stands; also the way to learn the store's current revision."""
+        """Read a key. The result also carries the store's current revision."""
 
     async def list(
         self, start: bytes, end: bytes, *, limit: int = 0, revision: int = 0
@@ -166,13 +167,13 @@ class Storage(Protocol):
     ) -> WriteResult:
         """Write if the key's mod_revision is `expected_revision` (0: it must not exist).
 
-        `patient`: it may take a fraction of a second longer, to be written together with others.
+        A `patient` write may be delayed by a fraction of a second, to be batched with others.
         """
 
     async def put_all(self, puts: Sequence[Put]) -> int:
-        """Write at most `TRANSACTION_MAX` keys in one transaction; returns its revision.
+        """Write at most `TRANSACTION_MAX` keys in one transaction, and return its revision.
 
-        0: one of them was not at its expected revision, and nothing changed.
+        Returns 0 and changes nothing if a key was not at its expected revision.
         """
 
     async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:

@@ -1,9 +1,9 @@
-"""What the API server does differently for each kind: defaults, preparation, validation.
+"""The strategies: the defaults, preparation and validation that are specific to each kind.
 
-A folder per area of the API, a file per kind or small family of kinds, whose objects satisfy
-`strategy.Strategy`; the one order of steps that all kinds share is the registry's. Everything here
-is pure: no clock, no rng, no store. What needs to know other objects (allocation of addresses,
-existence of the namespace) is admission and does not belong here.
+There is a package for each API area, and a file for each kind or small family of kinds. Each
+implements `strategy.Strategy`; the registry calls the steps in a fixed order. Everything here is
+pure, without clock, randomness or store. Rules that need other objects belong in `admission` or
+`allocators`.
 """
 
 from podling.controlplane.apiserver.strategies.built_in import (

@@ -1,4 +1,4 @@
-"""What most kinds do, so that a kind's own file holds only what is particular about it."""
+"""`BaseStrategy`, the behavior that most kinds share, so that each overrides only what differs."""
 
 import copy
 from collections.abc import Callable, Mapping
@@ -17,7 +17,7 @@ from podling.kube.objects.meta import Object
 
 
 class BaseStrategy:
-    """A kind without defaults, whose metadata alone is validated. Satisfies `Strategy`."""
+    """The `Strategy` of a kind that has no defaults and validates only its metadata."""
 
     allow_unconditional_update = True
     allow_create_on_update = False
@@ -33,17 +33,17 @@ class BaseStrategy:
     typed clients require."""
     status_metadata: tuple[str, ...] = STATUS_METADATA
     has_generation: bool = False
-    """metadata.generation counts the changes of `generation_of`."""
+    """Whether `metadata.generation` counts the changes of what `generation_of` returns."""
 
     def __init__(self, kind: Kind) -> None:
         self.kind = kind
 
     def name_errors(self, name: str) -> list[str]:
-        """What is wrong with a name of such an object."""
+        """Return the errors in the name of an object of this kind."""
         return names.dns_subdomain_errors(name)
 
     def default(self, obj: Object) -> None:
-        """Nothing to fill in."""
+        """Apply no defaults."""
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         if self.has_status:
@@ -61,21 +61,23 @@ class BaseStrategy:
         self._set_generation(new, meta.generation(old) + changed)
 
     def generation_of(self, obj: Object) -> Any:
-        """What a change of bumps the generation."""
+        """Return the part of an object whose change increments `metadata.generation`."""
         return obj.get("spec")
 
     def validate(self, obj: Object) -> list[FieldError]:
         return validate_metadata(obj, self.kind, self.name_errors)
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """What `validate` says, but for what is wrong with the old object already.
+        """Return the errors of `validate` that the old object does not already have.
 
-        One that an earlier version accepted can still be labelled, finalized and corrected.
+        So an object that an earlier release accepted can still be labeled, finalized and corrected.
         """
         return new_errors(self.validate, new, old)
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
-        """Keep the status and the `status_metadata`; everything else is as it was."""
+        """Take the status and `status_metadata` from the request, and the rest from the old
+        object.
+        """
         status, metadata = new.get("status"), dict(meta.metadata(new))
         new.clear()
         new.update({field: value for field, value in old.items() if field != "status"})
@@ -94,7 +96,7 @@ class BaseStrategy:
         return new_errors(lambda obj: validate_metadata(obj, self.kind, self.name_errors), new, old)
 
     def prepare_delete(self, obj: Object, context: WriteContext) -> None:
-        """Nothing but its finalizers holds it."""
+        """Change nothing when the object is deleted."""
 
     def can_wait(self, new: Object, old: Object) -> bool:
         return False
@@ -115,14 +117,14 @@ class BaseStrategy:
 def new_errors(
     validate: Callable[[Object], list[FieldError]], new: Object, old: Object
 ) -> list[FieldError]:
-    """What is wrong with the new object, but not with the old one."""
+    """Return the validation errors that the new object has and the old one does not."""
     errors = validate(new)
     known = validate(old) if errors else []
     return [error for error in errors if error not in known]
 
 
 def restore(new: Object, old: Object, field: str) -> None:
-    """Make a field what it was, absent if it was absent."""
+    """Copy a field from `old` to `new`, or remove it from `new` if `old` lacks it."""
     if field in old:
         new[field] = old[field]
     else:

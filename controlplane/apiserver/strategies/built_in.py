@@ -94,11 +94,12 @@ from podling.kube.kinds import Kind
 
 @dataclass(frozen=True, slots=True)
 class StrategyConfig:
-    """What of validation depends on how the cluster is set up."""
+    """The cluster settings that affect validation."""
 
     allow_loopback_endpoints: bool = True
-    """Pods of the loopback network, the default one, have addresses in 127.0.0.0/8, which are
-    refused as endpoints everywhere else."""
+    """Whether endpoints may be in 127.0.0.0/8. Pods on the default loopback network need that;
+    upstream rejects it.
+    """
 
 
 TYPES: Mapping[Kind, Callable[[Kind], Strategy]] = {
@@ -163,7 +164,7 @@ TYPES: Mapping[Kind, Callable[[Kind], Strategy]] = {
     kinds.ROLE_BINDING: RoleBindingStrategy,
     kinds.CLUSTER_ROLE_BINDING: RoleBindingStrategy,
 }
-"""Those that need no configuration."""
+"""The strategy classes that need no configuration, by kind."""
 
 
 def build_strategies(config: StrategyConfig) -> Mapping[Kind, Strategy]:

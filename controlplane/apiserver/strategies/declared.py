@@ -1,4 +1,4 @@
-"""A kind whose defaults and rules are data (see `rules`), with methods for what data cannot say."""
+"""`DeclaredStrategy`, for kinds that declare their defaults and rules as data (see `rules`)."""
 
 import copy
 from collections.abc import Mapping, Sequence
@@ -16,15 +16,15 @@ Defaults = MappingProxyType[str, Any]
 
 
 class DeclaredStrategy(BaseStrategy):
-    """Satisfies `Strategy`."""
+    """A `Strategy` that applies the defaults and rules in its class attributes."""
 
     defaults: ClassVar[Defaults] = Defaults({})
     rules: ClassVar[Sequence[Rule]] = ()
-    """For the whole object."""
+    """The validation rules for the whole object."""
     status_rules: ClassVar[Sequence[Rule]] = ()
-    """For `status`, where a client writes it."""
+    """The validation rules for a write to `/status`."""
     immutable: ClassVar[Sequence[str]] = ()
-    """Dotted paths whose values stay what they were at the creation."""
+    """The dotted paths of fields that cannot change after creation."""
 
     def default(self, obj: Object) -> None:
         fill_fields(obj, self.defaults)
@@ -41,7 +41,7 @@ class DeclaredStrategy(BaseStrategy):
 
 
 def fill_fields(obj: Object, values: Mapping[str, Any]) -> None:
-    """Set the fields that are absent or an empty text."""
+    """Set each dotted path in `values` whose field is absent or an empty string."""
     for path, value in values.items():
         *parents, field = path.split(".")
         holder = obj

@@ -40,7 +40,7 @@ VERBS = (
     "create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch",
 )  # fmt: skip
 SUBJECTS = {"ServiceAccount": "serviceAccount", "User": "user", "Group": "group"}
-"""Kind of a subject -> the field that says who it is."""
+"""The field that identifies a subject, for each kind of subject."""
 
 _STATUS = (each("conditions", required("type")), unique("conditions", "type"))
 
@@ -74,7 +74,7 @@ _ACCOUNT = (
 
 
 def _listed(field: str, called: str, empty: str) -> Rule:
-    """A list that is not empty, in which a wildcard stands alone."""
+    """Return a rule that a list is not empty, and that `*` is alone in it if present."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         found, where = obj.get(field) or [], f"{path}.{field}"

@@ -1,8 +1,7 @@
-"""The FlowSchemas and priority levels that every cluster has.
+"""The default FlowSchemas and PriorityLevelConfigurations of every cluster.
 
-Requests are not queued by them here: the server bounds what is in flight by itself. They are there
-for clients that read them, add to them, or change the suggested ones. Source: k8s.io/apiserver's
-`apis/flowcontrol/bootstrap`.
+Requests are not queued by them; the server has its own limit on requests in flight. They exist for
+clients that read, extend or change them. Source: k8s.io/apiserver's `apis/flowcontrol/bootstrap`.
 """
 
 from collections.abc import Mapping
@@ -84,7 +83,7 @@ MANDATORY_LEVELS: Mapping[str, Object] = {
         "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0},
     },
 }
-"""Name -> spec, which may not be changed but for the shares of `exempt`."""
+"""The specs of the mandatory priority levels. Only the shares of `exempt` may be changed."""
 
 MANDATORY_SCHEMAS: Mapping[str, Object] = {
     "exempt": _schema("exempt", 1, "", {"subjects": _groups("system:masters"), **_EVERYTHING}),
@@ -171,7 +170,7 @@ SCHEMAS: Mapping[str, Object] = {
 
 
 def objects(specs: Mapping[str, Object]) -> list[Object]:
-    """Such objects as the server makes them, and may bring up to date."""
+    """Return objects with these specs, annotated as updatable by the server."""
     annotations = {AUTO_UPDATE: "true"}
     return [
         {"metadata": {"name": name, "annotations": annotations}, "spec": spec}

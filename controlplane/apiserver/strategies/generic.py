@@ -1,4 +1,4 @@
-"""A kind without rules of its own: its schema, its metadata and the common conduct are enough."""
+"""The strategy for kinds without rules of their own, beyond their schema and metadata."""
 
 from typing import Any
 
@@ -20,10 +20,10 @@ _COUNTED = frozenset(
 
 
 class GenericStrategy(BaseStrategy):
-    """Satisfies `Strategy` for any kind."""
+    """A `Strategy` for any kind, with no kind-specific defaults or validation."""
 
     def __init__(self, kind: Kind, *, has_status: bool, has_generation: bool | None = None) -> None:
-        """Without `has_generation` it is as upstream has it for the built-in kind."""
+        """If `has_generation` is not given, it follows upstream for the built-in kind."""
         super().__init__(kind)
         self.has_status = has_status
         self.has_generation = kind.kind in _COUNTED if has_generation is None else has_generation

@@ -1,4 +1,4 @@
-"""Roles and bindings; who may write them is for admission to say."""
+"""Strategies for roles and bindings. Admission checks who may write them."""
 
 from podling.controlplane.apiserver.strategies import rbac_validation
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
@@ -9,7 +9,7 @@ from podling.kube.objects.meta import Object
 
 
 class RoleStrategy(BaseStrategy):
-    """Of Role and ClusterRole."""
+    """The strategy for Roles and ClusterRoles."""
 
     allow_create_on_update = True
 
@@ -21,7 +21,7 @@ class RoleStrategy(BaseStrategy):
 
 
 class RoleBindingStrategy(BaseStrategy):
-    """Of RoleBinding and ClusterRoleBinding."""
+    """The strategy for RoleBindings and ClusterRoleBindings."""
 
     allow_create_on_update = True
 

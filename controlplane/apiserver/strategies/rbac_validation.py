@@ -1,4 +1,4 @@
-"""Defaults of roles and bindings, and what is wrong with one; metadata is not looked at.
+"""Defaults and validation of roles and bindings, apart from their metadata.
 
 Source: the types of `rbac/v1`; texts as kube-apiserver 1.37 sends them.
 """
@@ -22,7 +22,7 @@ def default_binding(binding: Object) -> None:
 
 
 def role_errors(role: Object) -> list[FieldError]:
-    """Of a Role or ClusterRole."""
+    """Validate a Role or ClusterRole."""
     found = [
         error
         for index, rule in enumerate(role.get("rules") or ())
@@ -46,7 +46,7 @@ def role_errors(role: Object) -> list[FieldError]:
 
 
 def binding_errors(binding: Object) -> list[FieldError]:
-    """Of a RoleBinding or ClusterRoleBinding."""
+    """Validate a RoleBinding or ClusterRoleBinding."""
     namespaced = bool(meta.namespace(binding))
     found = list(_ref_errors(binding.get("roleRef") or {}, namespaced))
     for index, subject in enumerate(binding.get("subjects") or ()):

@@ -1,6 +1,6 @@
-"""What one kind fills into the pipeline that all kinds share.
+"""`Strategy`, the interface through which one kind takes part in the write pipeline.
 
-The pipeline (podling.controlplane.apiserver.registry.registry) calls a strategy in this order:
+The registry calls a strategy in this order:
 
 * create: `default`, admission, `default` again, `prepare_create`, `validate`, `warnings`
 * update: `default`, `prepare_update`, `validate_update`, `warnings`
@@ -8,15 +8,15 @@ The pipeline (podling.controlplane.apiserver.registry.registry) calls a strategy
 * write to one of `parts`: `default`, and the two functions of the part
 * delete: `graceful_deletion`, `prepare_delete`
 
-The functions that change an object do so in place: it belongs to the request. The old object
-changes only in that `prepare_update` gives it the defaults that it was stored without. Structure
-(types, unknown fields) has been checked against the schema before, which also dropped nulls and
-wrote quantities in their canonical form. After the first `default`, the fields that Go always
-writes are there with their zero values, which include null (`podling.kube.zero_values`).
+Methods change the new object in place, since it belongs to the request. The old object changes only
+when `prepare_update` gives it the defaults that it was stored without. Types and unknown fields
+have already been checked against the schema, which also dropped nulls and made quantities
+canonical. After the first `default`, the fields that Go always writes are present with their zero
+values, which include null (`podling.kube.zero_values`).
 
-The pipeline itself owns name generation, uid, creationTimestamp, deletionTimestamp,
-resourceVersion and namespace/name agreement with the URL. The strategy owns everything of a kind
-that is left: its defaults, what a writer may not set, generation, and what is valid.
+The pipeline itself handles generated names, uid, creationTimestamp, deletionTimestamp,
+resourceVersion, and agreement of name and namespace with the URL. The strategy handles the rest:
+defaults, fields that clients may not set, generation, and validation.
 """
 
 from collections.abc import Callable, Mapping
@@ -31,11 +31,11 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
 STATUS_METADATA = ("annotations", "labels", "finalizers", "ownerReferences")
-"""What of the metadata most kinds let a controller write through `/status`."""
+"""The metadata fields that most kinds let a controller change through `/status`."""
 
 
 class WriteContext(Struct, frozen=True):
-    """What a strategy may know of the request besides the objects."""
+    """The time and user of a request, which are all that a strategy knows besides the objects."""
 
     now: float
     """Seconds since the Unix epoch."""
@@ -44,80 +44,86 @@ class WriteContext(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """A subresource that is a view of the object itself, through which only a part changes."""
+    """A subresource that takes the whole object but changes only a part, such as `resize`."""
 
     prepare: Callable[[Object, Object], None]
-    """(new, old): put back all but the part; set the generation."""
+    """Called with (new, old): restores everything but the part, and sets the generation."""
     validate: Callable[[Object, Object], list[FieldError]]
-    """(new, old): what is wrong with the change."""
+    """Called with (new, old): returns the validation errors of the change."""
 
 
 class Strategy(Protocol):
-    """One kind's part of the pipeline. Every function is pure but for the object it is handed."""
+    """One kind's steps in the write pipeline. They have no effect except on the given object."""
 
     @property
     def kind(self) -> Kind: ...
 
     @property
     def allow_unconditional_update(self) -> bool:
-        """A PUT without a resourceVersion overwrites whatever is there; otherwise it is invalid."""
+        """Whether a PUT without a resourceVersion overwrites the object, instead of being
+        invalid.
+        """
 
     @property
     def allow_create_on_update(self) -> bool:
-        """A PUT to a name that does not exist creates the object."""
+        """Whether a PUT to a name that does not exist creates the object."""
 
     @property
     def tolerates_stored_errors(self) -> bool:
-        """An update may keep the errors that an update without changes would have."""
+        """Whether an update may keep validation errors that the stored object already has."""
 
     @property
     def status_metadata(self) -> tuple[str, ...]:
-        """Which of `STATUS_METADATA` a write to `/status` may change."""
+        """The fields of `STATUS_METADATA` that a write to `/status` may change."""
 
     @property
     def parts(self) -> Mapping[str, Part]:
-        """Subresource -> how it is written, besides `status`."""
+        """The subresources other than `status` that change a part of the object, by name."""
 
     @property
     def orphans(self) -> bool:
-        """A deletion that does not say what becomes of dependents leaves them alone."""
+        """Whether a delete without a propagation policy orphans the dependents."""
 
     @property
     def orphan_warning(self) -> str:
-        """The warning that such a deletion gets."""
+        """The warning for a delete that orphans dependents by default."""
 
     def default(self, obj: Object) -> None:
-        """Fill in what the writer left out. Idempotent."""
+        """Fill in defaults for the fields that the client left out. Idempotent."""
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         """Drop what a creator may not set (status, say); set generation 1 where the kind has it."""
 
     def validate(self, obj: Object) -> list[FieldError]:
-        """What is wrong with a new object, metadata included."""
+        """Return the validation errors of a new object, including its metadata."""
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        """Put back what a write to the main resource may not touch; bump generation if due."""
+        """Restore the fields that an update may not change, and increment the generation if
+        needed.
+        """
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """What is wrong with `new` in the place of `old`; covers all that `validate` checks."""
+        """Return the validation errors of an update, including everything that `validate`
+        checks.
+        """
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
-        """Put back everything but status."""
+        """Restore everything but the status from the old object."""
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        """What is wrong with a write to `/status`."""
+        """Return the validation errors of a write to `/status`."""
 
     def prepare_delete(self, obj: Object, context: WriteContext) -> None:
-        """Change an object that is about to be deleted for the first time: add what holds it."""
+        """Modify an object on its first delete, for example by adding a finalizer."""
 
     def can_wait(self, new: Object, old: Object) -> bool:
         """Whether this update may wait a moment, to be written in a batch with others."""
 
     def graceful_deletion(self, obj: Object, options: Mapping[str, Any]) -> int:
-        """Grace period in seconds; 0: the object is removed immediately.
+        """Return the grace period in seconds; 0 removes the object immediately.
 
-        `options` are DeleteOptions. Finalizers are the pipeline's concern, not this one's.
+        `options` are DeleteOptions. Finalizers are handled by the pipeline, not here.
         """
 
     def warnings(self, obj: Object) -> list[str]:
-        """What is accepted but unwise, for `Warning` headers."""
+        """Return warnings about a valid but questionable object, for `Warning` headers."""

@@ -1,10 +1,9 @@
-"""What `kubectl get` prints, made on the server: one Table for a list, a watch event or an object.
+"""Server-side Tables: the columns that `kubectl get` prints for a list, event or object.
 
-One file per family of kinds says which columns a kind has and how its cells are read from an
-object. Cells follow kube-apiserver's printers (pkg/printers/internalversion) to the letter, since
-people and scripts read them. Everything here is pure: `now` is an argument.
-
-Asynchronous code and anything that knows of requests do not belong here.
+One file for each family of kinds defines the columns and how cells are read from an object. Cells
+match kube-apiserver's printers (pkg/printers/internalversion) exactly, since people and scripts
+read them. Everything here is pure and synchronous, knows nothing of requests, and takes `now` as an
+argument.
 """
 
 from podling.controlplane.apiserver.tables.printers import PRINTERS

@@ -1,4 +1,4 @@
-"""How long ago, in the few letters that `kubectl get` gives it.
+"""Formats ages in the short form that `kubectl get` prints.
 
 The unit grows with the age, and a second, smaller one is shown while it matters:
 90s, 5m3s, 42m, 3h5m, 40h, 3d4h, 300d, 2y100d, 9y.
@@ -19,7 +19,7 @@ _YEAR = 365 * _DAY
 
 
 def human_duration(seconds: float) -> str:
-    """A duration for people. Up to two seconds in the future is a skewed clock: `0s`."""
+    """Format a duration. Less than two seconds in the future counts as clock skew, and is `0s`."""
     whole = int(seconds)
     if whole < -1:
         return "<invalid>"

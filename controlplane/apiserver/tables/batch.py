@@ -1,4 +1,4 @@
-"""Jobs and CronJobs."""
+"""Table columns for Jobs and CronJobs."""
 
 from typing import Any
 
@@ -23,7 +23,7 @@ _STATES = {
     "FailureTarget": "FailureTarget",
     "SuccessCriteriaMet": "SuccessCriteriaMet",
 }
-"""Condition -> what is shown if it holds; the first counts. Without one the job goes away."""
+"""The STATUS to show for each true condition; the first match wins. "" means being deleted."""
 
 
 def _job(obj: Object, now: float) -> list[Any]:

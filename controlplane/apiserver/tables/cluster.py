@@ -1,4 +1,4 @@
-"""Nodes, namespaces, configuration, identities, leases."""
+"""Table columns for nodes, namespaces, configuration, service accounts and leases."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What a printer of one kind consists of."""
+"""`Column` and `Printer`, which define the Table of a kind."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -36,12 +36,12 @@ class Column:
 
 @dataclass(frozen=True, slots=True)
 class Printer:
-    """How objects of one kind become rows."""
+    """The Table columns of one kind, and the function that makes a row from an object."""
 
     columns: tuple[Column, ...]
     cells: Cells
     conditions: Callable[[Object], list[Object]] = lambda _: []
-    """meta/v1 TableRowConditions: marks rows that clients may leave out or dim."""
+    """Returns the meta/v1 TableRowConditions, which mark rows that clients may hide or dim."""
 
 
 NAME = Column("Name", "string", "Unique within the namespace, and never changed.", format="name")
@@ -66,4 +66,4 @@ def _created_at(obj: Object, now: float) -> list[Any]:
 
 
 CREATED_AT = Printer((NAME, text("Created At", "When the object was created.")), _created_at)
-"""For kinds without columns of their own."""
+"""The default printer, with name and creation time, for kinds without their own columns."""

@@ -1,4 +1,4 @@
-"""Devices: the drivers that publish them, and the claims for them."""
+"""Table columns for the kinds of dynamic resource allocation."""
 
 from podling.controlplane.apiserver.tables import ages
 from podling.controlplane.apiserver.tables.columns import AGE, NAME, Printer, text
@@ -19,7 +19,7 @@ def _state(obj: Object) -> str:
 
 
 NAMED = fields(NAME, AGE)
-"""DeviceClass and ResourceClaimTemplate."""
+"""The printer for DeviceClass and ResourceClaimTemplate, which show only name and age."""
 
 CLAIMS = fields(NAME, (text("State", "Allocated, pending, reserved."), _state), AGE)
 

@@ -1,4 +1,4 @@
-"""Events: what was last seen stands first."""
+"""Table columns for Events, beginning with LAST SEEN."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What changes how the API server works: webhooks, policies, priorities, further APIs."""
+"""Table columns for webhooks, admission policies, flow control and API extensions."""
 
 from typing import Any
 

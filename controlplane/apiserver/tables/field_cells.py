@@ -1,4 +1,4 @@
-"""Printers of kinds whose cells are fields, each with the text for a field that is not there.
+"""Builds printers whose cells are plain fields, each with a placeholder for an absent field.
 
 fields(NAME, (text("Provisioner", "…"), "provisioner"), AGE)
 """
@@ -21,7 +21,7 @@ Shown = Column | tuple[Column, str | Cell]
 
 
 def field(path: str, absent: Any = "") -> Cell:
-    """The value of a field; `absent` where there is none, or an empty text."""
+    """Return a cell that shows a field, or `absent` if it is missing or an empty string."""
 
     def cell(obj: Object) -> Any:
         found: Any = obj
@@ -33,12 +33,12 @@ def field(path: str, absent: Any = "") -> Cell:
 
 
 def count(path: str) -> Cell:
-    """How many items a list has."""
+    """Return a cell that shows the length of a list field."""
     return lambda obj: len(field(path, ())(obj))
 
 
 def joined(path: str, absent: str = "") -> Cell:
-    """The texts of a list."""
+    """Return a cell that shows a list of strings joined by commas, or `absent`."""
     return lambda obj: ",".join(field(path, ())(obj)) or absent
 
 

@@ -1,4 +1,4 @@
-"""Ways into the cluster, and rules about its network."""
+"""Table columns for Ingresses, network policies and related networking kinds."""
 
 from collections.abc import Iterator
 
@@ -9,7 +9,7 @@ from podling.kube.objects.meta import Object
 
 DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
 _SHOWN = 3
-"""Hosts or endpoints that are spelt out."""
+"""The most hosts or endpoints that a cell lists."""
 
 
 def _hosts(obj: Object) -> str:

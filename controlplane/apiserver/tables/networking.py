@@ -1,4 +1,4 @@
-"""Services and EndpointSlices."""
+"""Table columns for Services and EndpointSlices."""
 
 from typing import Any
 

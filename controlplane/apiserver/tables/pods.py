@@ -1,4 +1,4 @@
-"""Pods: READY, STATUS and RESTARTS are read from the container statuses, not from the phase."""
+"""Table columns for pods. READY, STATUS and RESTARTS come from the container statuses."""
 
 from dataclasses import dataclass
 from typing import Any
@@ -18,13 +18,13 @@ _FINISHED = {
 
 @dataclass(slots=True)
 class _Summary:
-    """What the statuses of a pod come down to; built up status by status."""
+    """The READY, STATUS and RESTARTS values of a pod, accumulated container by container."""
 
     reason: str
     ready: int = 0
     restarts: int = 0
     last_restart: float = 0.0
-    """Seconds since the Unix epoch; 0 if nothing was restarted."""
+    """The Unix time of the latest container restart; 0 if there was none."""
 
     def count_restarts(self, status: Object) -> None:
         self.restarts += status.get("restartCount", 0)
@@ -53,7 +53,7 @@ def summarize(pod: Object) -> _Summary:
 
 
 def _summarize_init_containers(pod: Object, summary: _Summary, sidecars: _Summary) -> bool:
-    """Whether the pod is still initializing; then the reason says how far it got."""
+    """Add the init containers to the summary, and return whether the pod is still initializing."""
     spec_of = {container["name"]: container for container in _init_containers(pod)}
     for index, status in enumerate((pod.get("status") or {}).get("initContainerStatuses") or ()):
         summary.count_restarts(status)

@@ -1,4 +1,4 @@
-"""Kinds that say what pods may have: quotas and classes."""
+"""Table columns for quotas and the classes that pods use."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Which kind is printed how."""
+"""The Table printer of each built-in kind."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Bindings of roles. The roles themselves show when they were created, as kinds without columns."""
+"""Table columns for role bindings. Roles use the default columns."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The Scale of a workload, which is a subresource and no kind of its own."""
+"""Table columns for the Scale subresource."""
 
 from typing import Any
 

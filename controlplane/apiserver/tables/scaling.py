@@ -1,4 +1,4 @@
-"""HorizontalPodAutoscalers and PodDisruptionBudgets."""
+"""Table columns for HorizontalPodAutoscalers and PodDisruptionBudgets."""
 
 from typing import Any
 
@@ -26,7 +26,7 @@ def _autoscaler(obj: Object, now: float) -> list[Any]:
 
 
 def _metrics(wanted: list[Object], measured: list[Object]) -> str:
-    """`cpu: 12%/80%, 5/10 (avg) + 1 more...`"""
+    """Return an autoscaler's TARGETS cell, such as `cpu: 12%/80%, 5/10 (avg) + 1 more...`."""
     if not wanted:
         return "<none>"
     measured = measured + [{}] * len(wanted)

@@ -1,4 +1,4 @@
-"""Volumes, claims, their classes, and what CSI drivers say."""
+"""Table columns for volumes, claims, their classes, and the CSI kinds."""
 
 from typing import Any
 

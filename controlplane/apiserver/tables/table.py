@@ -63,7 +63,9 @@ def _row(
 
 
 def _cells(printer: Printer, obj: Object, now: float) -> list[Any]:
-    """An object that cannot be understood says so in its own row; the others are shown."""
+    """Return an object's cells. A malformed object gets `<error>` cells, so other rows still
+    show.
+    """
     try:
         return printer.cells(obj, now)
     except (AttributeError, KeyError, TypeError, ValueError):

@@ -1,4 +1,4 @@
-"""Kinds that keep pods running, and the templates and revisions of those."""
+"""Table columns for workloads, pod templates and controller revisions."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -20,7 +20,7 @@ WIDE = (
 
 
 def wide_cells(spec: Object) -> list[Any]:
-    """Of a spec with a template and a selector."""
+    """Return the container, image and selector cells of a workload's spec, for `-o wide`."""
     return [
         *_containers(spec.get("template")),
         str(label_selectors.from_object(spec.get("selector") or {})) or "<none>",

@@ -1,4 +1,4 @@
-"""Single objects as the watch cache knows them."""
+"""Looks up single objects in the watch cache."""
 
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
@@ -6,7 +6,7 @@ from podling.kube.objects.meta import Object
 
 
 class CachedObjects:
-    """Implements authz.Objects over the watch cache."""
+    """The `authz.Objects` that reads from the watch cache."""
 
     def __init__(self, cache: WatchCache, catalogue: Catalogue) -> None:
         self._cache = cache

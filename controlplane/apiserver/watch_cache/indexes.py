@@ -1,6 +1,7 @@
-"""Indexes over decoded objects, kept equal to the cache: what authorisers decide by.
+"""Indexes of decoded objects that follow the watch cache, such as those of the authorizers.
 
-An index knows an event before any watcher does, so what acts on a change finds it there.
+An index gets each event before any watcher does, so a client that acts on a change finds it in
+effect.
 """
 
 import logging
@@ -16,20 +17,20 @@ log = logging.getLogger(__name__)
 
 
 class Index(Protocol):
-    """Follows all objects of some kinds."""
+    """A data structure that the watch cache keeps up to date with all objects of some kinds."""
 
     def load(self, objects: Iterable[Object]) -> None:
-        """Replace everything by `objects`."""
+        """Replace the content of the index with `objects`."""
 
     def put(self, obj: Object) -> None:
-        """Take in a new or changed object."""
+        """Add or update an object."""
 
     def remove(self, obj: Object) -> None:
         """Remove an object, given in its last state."""
 
 
 class Indexes:
-    """All indexes, by the storage prefixes of what they follow."""
+    """All indexes of a watch cache, by the storage prefixes of the kinds that they follow."""
 
     def __init__(self) -> None:
         self._by_prefix: dict[bytes, list[Index]] = {}
@@ -39,7 +40,7 @@ class Indexes:
             self._by_prefix.setdefault(resource.storage_prefix.encode(), []).append(index)
 
     def load(self, caches: Mapping[bytes, KindCache]) -> None:
-        """Rebuild from what the caches hold."""
+        """Rebuild all indexes from the content of the caches."""
         for index in {
             id(each): each for kept in self._by_prefix.values() for each in kept
         }.values():
@@ -50,7 +51,7 @@ class Indexes:
                     _put(index, entry)
 
     def take(self, prefix: bytes, change: Change) -> None:
-        """Follow one event."""
+        """Apply one change to the indexes that follow its storage prefix."""
         for index in self._by_prefix.get(prefix, ()):
             if change.after is not None:
                 _put(index, change.after)
@@ -59,7 +60,9 @@ class Indexes:
 
 
 def _put(index: Index, entry: Encoded) -> None:
-    """An object that the index cannot understand costs only itself."""
+    """Add an object to an index. If the index cannot handle it, log that and treat it as
+    deleted.
+    """
     obj = entry.decode()
     try:
         index.put(obj)

@@ -1,8 +1,8 @@
-"""The objects of one kind as of one revision, and a window of what happened lately. Pure.
+"""The cached objects of one kind, and a window of its recent events. Pure.
 
-Worked example, `window_events_max=2`. The cache is loaded at revision 10, then events 11, 12 and 15
-are applied. The window holds 12 and 15 and `forgotten` is 11: a watch may begin after revision 11
-or later; one that wants to begin after 10 would miss event 11 and gets "too old resource version".
+Example with `window_events_max=2`: the cache is loaded at revision 10, then events 11, 12 and 15
+are applied. The window holds 12 and 15, and `forgotten` is 11. A watch may start after revision 11
+or later. One that starts after 10 would miss event 11, and gets "too old resource version".
 """
 
 import logging
@@ -29,8 +29,9 @@ log = logging.getLogger(__name__)
 Stored = KeyValue | Encoded
 NOTHING: Mapping[bytes, Stored] = {}
 KEPT_EVENTS, KEPT_BYTES = 100, 256 << 10
-"""What a window keeps however old it is, so that a client without bookmarks can resume its watch of
-a quiet kind. kube-apiserver's windows never shrink below 100 events either."""
+"""The events and bytes that a window keeps regardless of age, so that a client without bookmarks
+can resume watching a quiet kind. kube-apiserver also keeps at least 100 events.
+"""
 
 
 class FrameFormat(Protocol):
@@ -38,14 +39,14 @@ class FrameFormat(Protocol):
 
     @property
     def key(self) -> Hashable:
-        """Formats with the same key write the same bytes."""
+        """A cache key for encoded events; formats with the same key produce the same bytes."""
 
     def frame(self, change: str, value: bytes) -> bytes:
-        """The bytes of one event about an object in JSON."""
+        """Encode one watch event about an object that is given as JSON."""
 
 
 class Change(Struct, frozen=True):
-    """One event of one object. What watchers are sent is encoded once for all of them."""
+    """One change of one object. It caches its encoded watch events for all watchers."""
 
     revision: int
     before: Encoded | None
@@ -65,7 +66,9 @@ class Change(Struct, frozen=True):
         return frame
 
     def forget_frames(self) -> None:
-        """Live watchers have theirs by now, and the window would be twice as large with them."""
+        """Drop the encoded events once live watchers have them; they would double the window's
+        size.
+        """
         self._frames.clear()
 
     def _value(self, change: str) -> bytes:
@@ -84,7 +87,7 @@ class Change(Struct, frozen=True):
 
 
 class Snapshot(Struct, frozen=True):
-    """Some objects of a kind, in order of keys, that later events do not change."""
+    """An immutable view of some objects of a kind, in key order."""
 
     keys: Sequence[bytes]
     _entries: Mapping[bytes, Encoded]
@@ -104,21 +107,20 @@ class TooOld(Exception):
 
 
 class KindCache:
-    """One kind's objects and window."""
+    """The cached objects and recent events of one kind."""
 
     def __init__(self, resource: Resource, window_events_max: int, window_bytes_max: int) -> None:
         self.resource = resource
         self.changed = 0
-        """Revision of the newest event: from there on until the cache's revision, old and new
-        states are the same."""
+        """The revision of the kind's newest event; nothing of the kind has changed since."""
         self.forgotten = 0
         """The window holds every event after this revision."""
         self._entries: dict[bytes, Encoded] = {}
         self._unencoded: dict[bytes, Stored] = {}
-        """Objects that are not in the form that `resource` requires yet."""
+        """The objects that still have to be encoded in the form that `resource` requires."""
         self._keys: SortedList = SortedList()
         self._labels = LabelIndex()
-        """Of what is encoded."""
+        """The label index of the objects that are already encoded."""
         self._window: deque[Change] = deque()
         self._window_bytes = 0
         self._events_max = window_events_max
@@ -128,7 +130,9 @@ class KindCache:
         return len(self._keys)
 
     def describe(self, resource: Resource) -> None:
-        """The kind has changed: `encode_next` brings its objects into the form it has now."""
+        """Switch to a changed resource record; `encode_next` then re-encodes the objects if
+        needed.
+        """
         old, self.resource = self.resource, resource
         if (old.indexed, old.selectable, old.restore) != (
             resource.indexed, resource.selectable, resource.restore
@@ -142,7 +146,7 @@ class KindCache:
         return not self._unencoded
 
     def encode_next(self) -> None:
-        """Encode one object that is not yet; many take a while, a single one does not."""
+        """Encode one of the remaining objects, so that the caller can yield between them."""
         self._encode(next(reversed(self._unencoded)))
 
     def entries(self) -> Iterable[Encoded]:
@@ -179,7 +183,7 @@ class KindCache:
             self._drop_oldest()
 
     def apply(self, event: Event) -> Change:
-        """Take in one event of the store. Raises encoded.Undecodable and changes nothing."""
+        """Apply one event from the store. Raises encoded.Undecodable, and then changes nothing."""
         key = event.kv.key
         before = self.get(key)
         after = None if event.deleted else encode(self.resource, event.kv)
@@ -205,7 +209,7 @@ class KindCache:
         return self._entries.get(key)
 
     def since(self, revision: int) -> list[Change]:
-        """Everything after `revision`, oldest first. Raises TooOld."""
+        """Return all changes after `revision`, oldest first. Raises TooOld."""
         if revision < self.forgotten:
             raise TooOld(revision, self.forgotten)
         found: list[Change] = []
@@ -222,11 +226,10 @@ class KindCache:
         start: bytes = b"",
         labels: LabelSelector = label_selectors.EVERYTHING,
     ) -> Snapshot:
-        """The objects whose keys begin with `prefix`, from key `start` on.
+        """Return the objects whose keys begin with `prefix`, from key `start` on.
 
-        Many that do not have the `labels` are left out, but not all.
-
-        Callers that can wait do so until the cache `is_encoded`; else the encoding is done here.
+        `labels` is only a hint: the result may still include objects that do not match. Any objects
+        that are not yet encoded are encoded here, so callers that can should wait for `is_encoded`.
         """
         self._encode_all()
         first, end = max(prefix, start), prefix_end(prefix)
@@ -253,7 +256,7 @@ class KindCache:
             self.encode_next()
 
     def _encode(self, key: bytes) -> None:
-        """One that cannot be read is gone; it costs only itself."""
+        """Encode one pending object. An undecodable one is logged and dropped."""
         kept = self._unencoded.pop(key)
         kv = kept.key_value() if isinstance(kept, Encoded) else kept
         try:
@@ -295,7 +298,7 @@ def encode(resource: Resource, kv: KeyValue) -> Encoded:
 def encode_all(
     resource: Resource, kvs: Iterable[KeyValue]
 ) -> Iterator[Encoded | encoded.Undecodable]:
-    """Each value encoded for the cache, or what is wrong with it."""
+    """Yield each stored value as a cache entry, or as its decoding error."""
     for kv in kvs:
         try:
             yield encode(resource, kv)

@@ -1,4 +1,4 @@
-"""Which objects of a kind have a label, so that a selector need not look at all of them. Pure."""
+"""An index of objects by label, so that a label selector need not check all of them. Pure."""
 
 from collections.abc import Mapping, Set
 
@@ -8,7 +8,7 @@ NO_LABELS: Mapping[str, str] = {}
 
 
 class LabelIndex:
-    """Follows the labels of objects, which are known by their keys in the store."""
+    """Maps each label and value to the storage keys of the objects that have it."""
 
     def __init__(self) -> None:
         self._keys: dict[tuple[str, str], set[bytes]] = {}
@@ -19,7 +19,7 @@ class LabelIndex:
         before: Mapping[str, str] = NO_LABELS,
         after: Mapping[str, str] = NO_LABELS,
     ) -> None:
-        """An object had the labels `before` and has `after`; without it has none."""
+        """Record that an object's labels changed from `before` to `after`; both default to none."""
         if before == after:
             return
         for label in before.items() - after.items():
@@ -31,7 +31,9 @@ class LabelIndex:
             self._keys.setdefault(label, set()).add(key)
 
     def candidates(self, selector: LabelSelector) -> Set[bytes] | None:
-        """Keys of objects among which are all that match; None if every object may match."""
+        """Return keys that include all matching objects, or None if the index cannot narrow
+        them.
+        """
         found: Set[bytes] | None = None
         for requirement in selector.requirements:
             if requirement.operator in (EQUALS, IN):

@@ -1,10 +1,10 @@
-"""Lists: the requested revision, and the objects at it, in pages.
+"""Serves lists: picks the revision, selects the objects, and splits them into pages.
 
-    resourceVersion unset      as new as the store is now, answered from the cache
-    "0"                        whatever the cache has
-    N                          the cache, once it has come as far as N
-    N, match Exact or a limit  exactly N: the cache if nothing of the kind has changed since, else
-                               the store's past
+    resourceVersion unset      the cache, once it has caught up with the store
+    "0"                        the cache as it is
+    N                          the cache, once it has reached N
+    N, match Exact or a limit  exactly N: the cache if the kind is unchanged since, else
+                               the store's history
     continue                   exactly the revision of the first page
 
 Source: the Kubernetes document "Kubernetes API concepts", sections "Semantics for get and list" and
@@ -39,12 +39,12 @@ from podling.kube.objects import errors
 from podling.kube.objects.label_selectors import SelectorError
 
 REFRESH_SECONDS = 10.0
-"""How long a request waits for the store's revision and for the cache to catch up."""
+"""Seconds that a request waits for the store's revision and for the cache to reach it."""
 CHARACTERS_OF_A_REQUIREMENT = 4
-"""At least, with its comma."""
+"""The assumed minimum length of a selector requirement, with its comma, for estimating cost."""
 STORE_PAGE = 500
 STEP = 1024
-"""Requirements of a selector that are judged between two looks at the clock."""
+"""The number of selector requirements that are evaluated between checks of the time slice."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,13 +54,13 @@ class Page:
     entries: list[Encoded]
     revision: int
     continue_token: str = ""
-    """Where the next page begins; empty after the last."""
+    """The continue token for the next page; empty on the last page."""
     remaining: int | None = None
-    """How many follow, where that is known."""
+    """The number of objects after this page, if it is known."""
 
 
 class ObjectLists:
-    """Reads lists; raises ApiError or StorageError."""
+    """Serves lists and single objects from the watch cache. Raises ApiError or StorageError."""
 
     def __init__(
         self, cache: WatchCache, storage: Storage, heavy: HeavyWork, catch_up_seconds: float
@@ -73,7 +73,7 @@ class ObjectLists:
     async def page(
         self, resource: Resource, namespace: str, options: ListOptions, *, bytes_max: int = 0
     ) -> Page:
-        """The requested objects; with `bytes_max`, no more after that many bytes."""
+        """Return one page of a list. With `bytes_max`, the page ends after that many bytes."""
         check_list(options)
         selection = await self.select(resource, namespace, options)
         page = await self._page(resource, selection, options)
@@ -82,7 +82,7 @@ class ObjectLists:
         return _cut(page, selection, bytes_max) if bytes_max else page
 
     async def _select_converted(self, resource: Resource, selection: Selection, page: Page) -> Page:
-        """What matches in the requested version: there may be fewer than the limit."""
+        """Filter a page by fields that need webhook conversion; it may end up below the limit."""
         found = await self._heavy.run(WAITS, _fields_of, resource, page.entries)
         entries = [
             entry
@@ -114,7 +114,10 @@ class ObjectLists:
     async def _page_at(
         self, resource: Resource, selection: Selection, position: Position, limit: int
     ) -> Page:
-        """Revision 0 is the cache's. Raises Compacted and FutureRevision."""
+        """Return the page at a position, where revision 0 means the cache's current one.
+
+        Raises Compacted and FutureRevision.
+        """
         start = position.start
         if 0 < position.revision < self._cache.revision:
             # The cache may still have a revision that is compacted; only the store knows.
@@ -150,7 +153,7 @@ class ObjectLists:
         return entry
 
     def shown(self, resource: Resource, kv: KeyValue) -> bytes:
-        """A value of the store as clients see it, which the cache mostly has at hand."""
+        """Return a stored value as clients see it, from the cache if that has the same revision."""
         entry = self._cache.of(resource).get(kv.key) if self._cache.loaded.is_set() else None
         if entry is not None and entry.revision == kv.mod_revision:
             return entry.value
@@ -192,7 +195,7 @@ class ObjectLists:
     async def _from_store(
         self, resource: Resource, selection: Selection, position: Position, limit: int
     ) -> Page:
-        """What is selected in the store as of a revision, from a key on."""
+        """Read the selected objects from the store, at the revision and start key of `position`."""
         revision, start, end = position.revision, position.start, prefix_end(selection.prefix)
         turn = self._heavy.turn()
         entries: list[Encoded] = []
@@ -227,7 +230,7 @@ class ObjectLists:
     async def filtered(
         self, entries: Iterable[Encoded], selection: Selection
     ) -> AsyncIterator[Encoded]:
-        """Which entries of its range are selected, yielding to the loop in between."""
+        """Yield the entries that match a selection, letting the event loop run in between."""
         turn, rest = self._heavy.turn(), iter(entries)
         step = max(STEP // selection.requirements, 1)
         while chunk := list(islice(rest, step)):

@@ -1,4 +1,4 @@
-"""Which objects a list or a watch is about, and what a change means to it. Pure."""
+"""Selects the objects of a list or watch, and maps changes to its event types. Pure."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,7 +11,9 @@ from podling.kube.objects.field_selectors import FieldSelector
 from podling.kube.objects.label_selectors import LabelSelector, SelectorError
 
 REQUIREMENTS_MAX = 1000
-"""In one selector; each may name any number of values. All of them are judged for each event."""
+"""The most requirements in one selector, since all are evaluated for each event. Each may have any
+number of values.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,20 +21,20 @@ class Selection:
     """Objects of one kind: a range of keys, narrowed by labels and fields."""
 
     prefix: bytes
-    """Keys begin with this: all of the kind, or those of one namespace."""
+    """The key prefix of the whole kind, or of one namespace."""
     labels: LabelSelector = label_selectors.EVERYTHING
     fields: FieldSelector = field_selectors.EVERYTHING
     converted: FieldSelector = field_selectors.EVERYTHING
-    """By fields that only a converted object has, which nothing here can judge."""
+    """The requirements on fields that exist only after webhook conversion; callers apply them."""
 
     @property
     def is_whole(self) -> bool:
-        """Every object of the range is selected."""
+        """Whether every object in the key range is selected."""
         return self.labels.matches_everything and not self.fields.requirements
 
     @property
     def requirements(self) -> int:
-        """What it costs to judge an object: one at least."""
+        """The cost of matching one object: the number of requirements plus one."""
         return 1 + len(self.labels.requirements) + len(self.fields.requirements)
 
     @property
@@ -51,7 +53,9 @@ class Selection:
         )
 
     def choose(self, entries: Sequence[Encoded]) -> Sequence[Encoded]:
-        """Those of its range that match: one requirement after the other, which is much quicker."""
+        """Return the matching entries. It applies one requirement at a time, which is much
+        faster.
+        """
         if self.labels.matches_nothing:
             return ()
         for requirement in self.labels.requirements:
@@ -68,7 +72,7 @@ class Selection:
         return entries
 
     def change(self, before: Encoded | None, after: Encoded | None) -> str | None:
-        """How a change looks from inside the selection; None if it cannot be seen.
+        """Return the watch event type of a change for this selection, or None if it is invisible.
 
         An object that begins to match is ADDED, one that ceases to is DELETED.
         """
@@ -79,7 +83,7 @@ class Selection:
 
 
 def select(resource: Resource, namespace: str, labels: str = "", fields: str = "") -> Selection:
-    """From the query parameters. Raises label_selectors.SelectorError for what they get wrong."""
+    """Parse label and field selectors into a selection. Raises label_selectors.SelectorError."""
     stored = resource.selectable.parse(fields)
     converted = field_selectors.EVERYTHING
     if resource.waits:

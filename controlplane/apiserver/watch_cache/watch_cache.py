@@ -1,13 +1,12 @@
-"""All objects of all kinds in memory, fed by one watch of the store, and the watches fed by them.
+"""The watch cache: all objects of all kinds in memory, fed by one watch of the store.
 
-A list is answered from here without reading the store: the store returns its present revision, the
-cache is waited for until it has come that far, and what it then holds is as new as the request
-(kube-apiserver calls this consistent reads from cache). `revision` counts for all kinds at once,
-because one watch feeds them all in order.
+A consistent list reads only the store's current revision, waits until the cache has reached it, and
+is then served from memory (kube-apiserver's "consistent reads from cache"). One `revision` covers
+all kinds, because one watch feeds them all in order.
 
-When the store goes away the cache keeps what it has and takes up its watch where it ended. Only if
-the store has meanwhile compacted that revision is everything reloaded; every watch is then ended,
-so that its client lists again. So are the watches of a custom kind whose definition has a new spec.
+If the store becomes unavailable, the cache keeps its content and resumes its watch later. It
+reloads everything only if the store has compacted that revision meanwhile; all watches then end, so
+that clients list again. The watches of a custom kind also end when the spec of its CRD changes.
 """
 
 import asyncio
@@ -40,16 +39,16 @@ log = logging.getLogger(__name__)
 
 START, END = b"/registry/", b"/registry0"
 PAGE = 500
-"""Objects that are loaded in one go."""
+"""The number of objects that are loaded from the store in one request."""
 SLICE = 0.005
-"""Seconds of work after which it yields to the loop."""
+"""Seconds of work after which the cache yields to the event loop."""
 PROGRESS_PERIOD = 0.1
 """Seconds between progress requests while a reader waits; kube-apiserver's figure."""
 
 
 @dataclass(frozen=True, slots=True)
 class WatchCacheConfig:
-    """Bounds of the memory of what happened."""
+    """Limits on the window of recent events that is kept for each kind."""
 
     window_events_max: int = 10_000
     """Events that each kind's window holds at most."""
@@ -65,7 +64,7 @@ class NotLoaded(StorageError):
 
 
 class WatchCache:
-    """Component: `start` returns at once, and the cache fills as soon as the store can be read."""
+    """The watch cache component. It fills in the background once the store can be read."""
 
     name = "watch-cache"
 
@@ -78,23 +77,24 @@ class WatchCache:
         on_death: OnDeath,
     ) -> None:
         self.revision = 0
-        """Everything up to here is in the cache and was handed to all watchers."""
+        """The revision up to which all events are in the cache and were sent to all watchers."""
         self.loaded = asyncio.Event()
         self._storage = storage
         self._config = config
         self._caches: dict[bytes, KindCache] = {}
-        """By storage prefix: the versions of a kind share one."""
+        """The cache of each kind by storage prefix, which all versions of a kind share."""
         self._watchers: dict[bytes, Watchers] = {}
         self._indexes = Indexes()
         self._unclaimed: dict[bytes, dict[bytes, Stored]] = {}
-        """What no resource claims, by the storage prefix of a custom one: it may, as soon as its
-        definition is there."""
+        """Stored objects that belong to no served resource, by storage prefix, in case their CRD
+        appears.
+        """
         self._encoded = asyncio.Event()
-        """Every object has the form that its resource requires."""
+        """Set while every object is encoded in the form that its resource requires."""
         self._unencoded = asyncio.Event()
-        """The opposite."""
+        """Set when there are objects to re-encode."""
         self._to_encode: dict[bytes, None] = {}
-        """Storage prefixes of the kinds that have such objects."""
+        """The storage prefixes of the kinds that have objects to re-encode."""
         self._backoff = backoff
         self._tasks = TaskSet(self.name, on_death)
         self._watch: Watch | None = None
@@ -102,7 +102,7 @@ class WatchCache:
         self._complaint = ""
         """The last logged error of the store's watch, until it works again."""
         self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
-        """Heap of (revision, number, who waits for it)."""
+        """A heap of the readers that wait for a revision: (revision, tiebreaker, future)."""
         self._numbers = itertools.count()
         self._has_waiters = asyncio.Event()
         self._follow_catalogue((), tuple(catalogue))
@@ -110,7 +110,7 @@ class WatchCache:
 
     @property
     def lost(self) -> str:
-        """Why the store cannot be followed at the moment; empty if it can."""
+        """The reason why the store cannot be watched right now, or "" if it can."""
         return self._complaint if self._watch is None else ""
 
     async def start(self) -> None:
@@ -137,7 +137,7 @@ class WatchCache:
         return storage_prefix.encode() in self._caches
 
     def add_watcher(self, resource: Resource, watcher: Watcher) -> None:
-        """From now on it is offered every change; if the server is stopping, it ends at once."""
+        """Send all future changes to a watcher, or end it at once if the server is stopping."""
         self._watchers[resource.storage_prefix.encode()].add(watcher)
         if self._stopping:
             watcher.end(End.STOPPING)
@@ -155,7 +155,7 @@ class WatchCache:
         return sum(map(len, self._watchers.values()))
 
     def stop_watches(self) -> None:
-        """End every watch in good order, also those that are about to begin."""
+        """End every watch gracefully, including those that start later."""
         self._stopping = True
         self._end_watches(End.STOPPING)
 
@@ -183,12 +183,14 @@ class WatchCache:
         await arrived
 
     async def encoded(self, resource: Resource) -> None:
-        """Wait until a kind that has changed can be listed again without blocking others."""
+        """Wait until a redefined kind is re-encoded, so that listing it does not block the loop."""
         while not self.of(resource).is_encoded:
             await self._encoded.wait()
 
     def _follow_catalogue(self, old: Iterable[Resource], new: Iterable[Resource]) -> None:
-        """Keep the objects of what is served now, from the cache's own revision on."""
+        """Add and remove the caches of kinds when the catalog changes, as of the cache's
+        revision.
+        """
         stored = {each.storage_prefix.encode(): each.stored for each in new if each.is_stored}
         for prefix in {each.storage_prefix.encode() for each in old} - {b"", *stored}:
             if left := self._caches.pop(prefix).stored():
@@ -217,7 +219,7 @@ class WatchCache:
             self._unencoded.set()
 
     async def _encode(self) -> None:
-        """Bring objects into the form that their kinds have now, in turns with others."""
+        """Re-encode the objects of redefined kinds in the background, in time slices."""
         loop = asyncio.get_running_loop()
         while True:
             await self._unencoded.wait()
@@ -257,7 +259,7 @@ class WatchCache:
             await asyncio.sleep(self._backoff.next())
 
     def _complain(self, text: str) -> None:
-        """Say the same once, however often it is tried."""
+        """Log a failure to watch the store; a repeat of the same one is logged at debug level."""
         level = logging.DEBUG if text == self._complaint else logging.WARNING
         self._complaint = text
         if self.revision:
@@ -343,7 +345,7 @@ class WatchCache:
             del self._unclaimed[prefix]
 
     def _prefix(self, key: bytes) -> bytes | None:
-        """The kind that a key belongs to: its prefix is one or two path segments."""
+        """Return the storage prefix of the served kind that a key belongs to, or None."""
         first = key.find(b"/", len(START)) + 1
         if key[:first] in self._caches:
             return key[:first]
@@ -375,12 +377,12 @@ class WatchCache:
 
 
 def _custom_prefix(key: bytes) -> bytes:
-    """Of a key: `/registry/GROUP/PLURAL/`, as all custom resources have it."""
+    """Return a key's prefix in the form `/registry/GROUP/PLURAL/`, which custom resources use."""
     return key[: key.find(b"/", key.find(b"/", len(START)) + 1) + 1]
 
 
 def _readable(resource: Resource, kvs: Iterable[KeyValue]) -> Iterator[Encoded]:
-    """The objects in these values; one that cannot be read costs only itself."""
+    """Yield cache entries for stored values, logging and skipping undecodable ones."""
     for entry in encode_all(resource, kvs):
         if isinstance(entry, Undecodable):
             log.error("passing over an object that cannot be read: %s", entry)

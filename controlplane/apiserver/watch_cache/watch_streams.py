@@ -1,9 +1,9 @@
-"""One watch, from the request to the end of its stream.
+"""Serves one watch, from the request to the end of its stream.
 
-    resourceVersion N                       what the window has after N, then live
-    unset or "0"                            the present state as ADDED events, then live
-    sendInitialEvents=true                  the same, and a bookmark that says where the state ends
-    sendInitialEvents=false, unset or "0"   live from now
+    resourceVersion N                       the window's events after N, then live events
+    unset or "0"                            the current state as ADDED events, then live events
+    sendInitialEvents=true                  the same, with a bookmark after the initial state
+    sendInitialEvents=false, unset or "0"   only live events
 
 Source: the Kubernetes document "Kubernetes API concepts", sections "Efficient detection of changes"
 and "Streaming lists".
@@ -31,7 +31,7 @@ TIMEOUT_MIN, TIMEOUT_MAX = 1800.0, 3600.0
 """Seconds after which a watch without a timeout ends; random, so that not all end at once."""
 BOOKMARK_PERIOD = 60.0
 DRAIN_AT = 256 << 10
-"""Bytes of state that are written before the peer is waited for."""
+"""Bytes of initial events that are written before waiting for the client to read them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,11 +42,11 @@ class _Beginning:
     changes: list[Change]
     state: list[Encoded] | None
     revision: int
-    """Its revision after these events."""
+    """The watch's revision after these events."""
 
 
 class WatchStreams:
-    """Makes watches; raises ApiError or StorageError before a stream begins."""
+    """Opens watch streams. Raises ApiError or StorageError before a stream begins."""
 
     def __init__(
         self, cache: WatchCache, lists: ObjectLists, rng: Random, buffer_bytes_max: int
@@ -59,7 +59,7 @@ class WatchStreams:
     async def open(
         self, resource: Resource, namespace: str, options: ListOptions, form: WatchFormat
     ) -> Stream:
-        """A stream that may begin: everything that can be wrong with the request has been seen."""
+        """Validate a watch request, wait for the cache if necessary, and return its stream."""
         check_watch(options)
         selection = await self._lists.select(resource, namespace, options)
         version = options.resource_version
@@ -69,10 +69,10 @@ class WatchStreams:
         return _WatchStream(self, resource, selection, options, form).run
 
     def begin(self, stream: "_WatchStream", sink: Sink) -> _Beginning | None:
-        """The state or the changes a watch begins with, and its place among the watchers.
+        """Register the watcher, and return its initial state or changes, atomically.
 
-        Nothing can happen between the two, because nothing here waits. Raises TooOld, or NotLoaded
-        if the cache has been lost since the watch was opened; None if the kind was redefined.
+        Returns None if the kind was redefined. Raises TooOld, or NotLoaded if the cache was lost
+        after the watch was opened.
         """
         cache = self._cache.of(stream.resource)
         if cache.resource.spec_hash != stream.resource.spec_hash:
@@ -101,7 +101,7 @@ class WatchStreams:
         self._cache.discard_watcher(resource, watcher)
 
     def lifetime(self, options: ListOptions) -> float:
-        """Seconds."""
+        """Return the seconds until a watch ends: its `timeoutSeconds`, or a random default."""
         if options.timeout_seconds:
             return float(options.timeout_seconds)
         return self._rng.uniform(TIMEOUT_MIN, TIMEOUT_MAX)
@@ -112,7 +112,7 @@ class WatchStreams:
 
 
 class _WatchStream:
-    """One watch's stream."""
+    """Writes the events of one watch to its client."""
 
     def __init__(
         self,
@@ -129,7 +129,7 @@ class _WatchStream:
         self._streams = streams
 
     async def run(self, sink: Sink) -> None:
-        """Write events until the watch ends; cancelled when the peer goes."""
+        """Write events until the watch ends. It is canceled when the client disconnects."""
         loop = asyncio.get_running_loop()
         ends_at = loop.time() + self._streams.lifetime(self.options)
         try:
@@ -147,7 +147,7 @@ class _WatchStream:
         self._finish(beginning, sink)
 
     async def _send_initial(self, beginning: _Beginning, sink: Sink) -> None:
-        """Everything before the watch is live."""
+        """Write the events that precede the live ones."""
         watcher = beginning.watcher
         for change in beginning.changes:
             seen_as = self.selection.change(change.before, change.after)
@@ -164,7 +164,7 @@ class _WatchStream:
             await sink.drain()
 
     async def _live(self, beginning: _Beginning, ends_at: float) -> None:
-        """Wait for the end, with a bookmark now and then."""
+        """Wait until the watch ends, sending periodic bookmarks if the client allows them."""
         loop = asyncio.get_running_loop()
         period = BOOKMARK_PERIOD if self.options.allow_watch_bookmarks else math.inf
         while (left := ends_at - loop.time()) > 0:

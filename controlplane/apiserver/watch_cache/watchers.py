@@ -1,9 +1,9 @@
-"""Hands each change of a kind to every watch that can see it.
+"""Dispatches each change of a kind to every watch that can see it.
 
-Nothing here waits: a change is written to a watcher's sink at once, as bytes that are made once for
-all watchers of the same form. Watchers with the same selection share the work of judging it, and
-those that require the value of a field, as kubelets do with `spec.nodeName`, are found by it. A
-watcher that does not take what it is sent is cut off by the bytes that wait for it.
+Nothing here waits: a change is written to a watcher's sink at once, encoded once for all watchers
+with the same format. Watchers with the same selection share the matching, and those that require a
+field value, as kubelets do with `spec.nodeName`, are indexed by it. A watcher is disconnected when
+too many unread bytes pile up for it.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 
 
 class End(Enum):
-    """Why a watch ends before its time."""
+    """The reason why a watch ends before its timeout."""
 
     EXPIRED = "the cache was reloaded, events may have been missed"
     REDEFINED = "the definition of the kind has changed"
@@ -30,7 +30,9 @@ class End(Enum):
 
 
 class WatchFormat(FrameFormat, Protocol):
-    """How one watch writes its events; the first may differ from the rest (a table's columns)."""
+    """Encodes the events of one watch. The first may differ, since only it has a Table's
+    columns.
+    """
 
     @property
     def later(self) -> "WatchFormat":
@@ -44,7 +46,7 @@ class WatchFormat(FrameFormat, Protocol):
 
 
 class Watcher:
-    """One watch: changes are first held back behind its initial events, then live."""
+    """One watch. Changes are queued while its initial events are written, and then sent live."""
 
     def __init__(
         self,
@@ -63,10 +65,10 @@ class Watcher:
         self._after = after
         self._buffer_bytes_max = buffer_bytes_max
         self._held: deque[tuple[Change, str]] | None = deque()
-        """What happened while older things were being written; None once live."""
+        """The changes that are queued behind the initial events; None once the watch is live."""
         self._held_bytes = 0
         self._room = 0
-        """Bytes that surely fit into the sink: asking it costs more than a write."""
+        """Bytes known to fit into the sink, cached because asking costs more than a write."""
         self._over = asyncio.Event()
 
     def offer(self, change: Change, seen_as: str) -> None:
@@ -86,14 +88,14 @@ class Watcher:
                 self.end(End.SLOW)
 
     def write(self, change: Change, seen_as: str) -> None:
-        """Write a change, whatever is held back."""
+        """Write a change immediately, bypassing the queue."""
         frame = change.frame(seen_as, self._form)
         self._sink.write(frame)
         self._room -= len(frame)
         self._form = self._later
 
     def write_object(self, seen_as: str, value: bytes) -> None:
-        """Write an object, in JSON, that did not change: the state a watch begins with."""
+        """Write one object of the watch's initial state, given as JSON."""
         self._sink.write(self._form.frame(seen_as, value))
         self._form = self._later
 
@@ -102,11 +104,11 @@ class Watcher:
         self._sink.write(self._form.bookmark(revision, end_of_state=end_of_state))
 
     def write_error(self, error: ApiError) -> None:
-        """Say why it ends."""
+        """Write the ERROR event that tells the client why the watch ends."""
         self._sink.write(self._form.error(error))
 
     def release(self) -> bool:
-        """Write what was held back; True if there was nothing, and it is live from now on."""
+        """Write the queued changes. Returns True if there were none; the watch is then live."""
         held, self._held, self._held_bytes = self._held, None, 0
         if not held:
             return True
@@ -122,7 +124,7 @@ class Watcher:
             self._over.set()
 
     async def over(self) -> None:
-        """Wait until it ends before its time."""
+        """Wait until the watch is ended before its timeout."""
         await self._over.wait()
 
 
@@ -135,7 +137,7 @@ class Watchers:
 
     def __init__(self) -> None:
         self._by_field: dict[str, dict[str, Groups]] = {}
-        """By field and value of `Selection.index_key`."""
+        """The watchers, by the field and value of their `Selection.index_key`."""
 
     def __len__(self) -> int:
         return len(self._all())
@@ -182,7 +184,7 @@ class Watchers:
 
 
 def _offer(groups: Groups, change: Change) -> None:
-    """An object that cannot be written in a watch's form ends that watch, and no other."""
+    """Offer a change to groups of watchers. An encoding failure ends only the affected watch."""
     for selection, group in groups.items():
         seen_as = selection.change(change.before, change.after)
         if seen_as is None:

@@ -36,7 +36,7 @@ class DeviceAdminAccess:
 
 
 def _admin_access_paths(obj: meta.Object | None) -> set[str]:
-    """Where a claim or its template has admin access."""
+    """Return the field paths at which a claim or claim template sets `adminAccess`."""
     lists = (
         "spec.devices.requests",
         "spec.spec.devices.requests",

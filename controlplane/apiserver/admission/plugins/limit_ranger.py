@@ -1,6 +1,8 @@
-"""Pods and volume claims keep to the LimitRanges of their namespace, which fill in what is unsaid.
+"""The LimitRanger admission plugin.
 
-Source: the page "Limit Ranges" and the admission plug-in LimitRanger, whose texts these are.
+It fills in default requests and limits, and checks pods and PersistentVolumeClaims against the
+LimitRanges of their namespace. Source: the Kubernetes page "Limit Ranges"; the error texts are
+upstream's.
 """
 
 from collections.abc import Callable, Iterator
@@ -19,7 +21,7 @@ from podling.kube.objects.resource_lists import ResourceList
 Check = Callable[[str, str, Quantity, ResourceList, ResourceList | None], str]
 
 ANNOTATION = "kubernetes.io/limit-ranger"
-"""Says at a pod what was filled in."""
+"""The pod annotation that lists the defaults that were filled in."""
 _CONTAINER, _POD, _CLAIM = "Container", "Pod", "PersistentVolumeClaim"
 
 
@@ -54,7 +56,7 @@ class LimitRanger:
 
 
 def _is_limited(admission: Admission) -> bool:
-    """Whether the write may change what the object requests."""
+    """Return whether the write may change the resources that the object requests."""
     if admission.old and meta.is_deleting(admission.old):
         return False
     if admission.kind == POD:
@@ -87,7 +89,10 @@ def set_defaults(pod: Object, limit_range: Object) -> None:
 
 
 def violations(kind: str, obj: Object, limit_range: Object) -> Iterator[str]:
-    """What a range says against a pod or a claim. Raises ValueError."""
+    """Yield a message for each way in which a pod or claim violates a LimitRange.
+
+    Raises ValueError.
+    """
     spec = obj["spec"]
     if kind == _CLAIM:
         requests = resource_lists.parse((spec.get("resources") or {}).get(REQUESTS))
@@ -137,7 +142,7 @@ def _too_little(
 def _too_much(
     of: str, resource: str, most: Quantity, requests: ResourceList, limits: ResourceList | None
 ) -> str:
-    """`limits` are None for what has none: there the request must be set."""
+    """Check a maximum. `limits` is None for claims, which must then set a request instead."""
     rule = f"maximum {resource} usage per {of} is {most}"
     if resource not in (requests if limits is None else limits):
         return f"{rule}.  No {'request' if limits is None else 'limit'} is specified"

@@ -59,7 +59,7 @@ class Priority:
         return found
 
     async def validate(self, admission: Admission) -> None:
-        """One class at most is the default."""
+        """Reject a second PriorityClass that is marked as the global default."""
         if admission.kind != PRIORITY_CLASS or admission.obj is None:
             return
         if not admission.obj.get("globalDefault"):
@@ -74,7 +74,10 @@ class Priority:
 
 
 def _set(spec: Object, field: str, value: Any, called: str, admission: Admission) -> None:
-    """Fill in what the class says. Raises errors.Forbidden if the pod says otherwise."""
+    """Set a pod field to the value from its PriorityClass.
+
+    Raises errors.Forbidden if the pod has a different value.
+    """
     given = spec.get(field)
     if given is not None and given != value:
         text = (

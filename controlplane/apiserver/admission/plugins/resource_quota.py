@@ -1,8 +1,8 @@
-"""Nothing is stored that a ResourceQuota of its namespace does not allow.
+"""The ResourceQuota admission plugin, which enforces the quotas of a namespace.
 
-An object and what it adds to `status.used` are written in one transaction of the store. So the sum
-is right at every revision, however many servers write at once and whichever of them is killed.
-(Upstream writes the sum first; its controller finds the objects that never came.)
+An object and its addition to `status.used` are written in one transaction. The usage is therefore
+correct at every revision, even when servers write concurrently or are killed. (Upstream writes the
+usage first, and its controller corrects it if the object was never stored.)
 """
 
 import asyncio
@@ -21,11 +21,11 @@ from podling.kube.objects.meta import Object
 from podling.kube.quota.evaluators import evaluator_of
 
 ATTEMPTS = 32
-"""How often a write is tried while other servers write to the same quota."""
+"""The number of attempts at a write while other servers update the same quota."""
 
 
 class ResourceQuota:
-    """The last of the admission plug-ins: it sees what is about to be stored, and stores it."""
+    """The last admission step: it checks the final object against quotas, and stores it."""
 
     def __init__(
         self,
@@ -44,12 +44,12 @@ class ResourceQuota:
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def check(self, admission: Admission) -> None:
-        """Whether there is room, for a dry run. Raises errors.Forbidden."""
+        """Check the quotas for a dry run, without writing. Raises errors.Forbidden."""
         if self._is_limited(admission):
             await self._charge(admission)
 
     async def put(self, admission: Admission, put: Put, *, patient: bool = False) -> WriteResult:
-        """`Storage.put` of an object and what it uses. Raises Forbidden or TooManyRequests."""
+        """Store an object together with its quota usage. Raises Forbidden or TooManyRequests."""
         if not self._is_limited(admission):
             return await self._put(put, patient=patient)
         # Writes of this server wait for each other, rather than be refused by the store in turn.
@@ -62,7 +62,9 @@ class ResourceQuota:
         raise errors.TooManyRequests(f"the quotas of namespace {admission.namespace} are busy")
 
     async def _try(self, admission: Admission, put: Put, *, patient: bool) -> WriteResult | None:
-        """None: another server has written to a quota meanwhile."""
+        """Make one attempt at the write. Returns None if another server changed a quota
+        meanwhile.
+        """
         try:
             charged = await self._charge(admission)
         except errors.Forbidden:
@@ -76,7 +78,7 @@ class ResourceQuota:
         return await self._changed(put)
 
     async def _changed(self, put: Put) -> WriteResult | None:
-        """How the write of the object fails by itself, or None."""
+        """Return a failed result if the object itself changed in the store, and None otherwise."""
         found, revision = await self._storage.get(put.key)
         if (found.mod_revision if found else 0) == put.expected_revision:
             return None
@@ -92,7 +94,7 @@ class ResourceQuota:
         )
 
     def _is_limited(self, admission: Admission) -> bool:
-        """Whether quotas count the object and there are any, as of this server's watch cache."""
+        """Return whether the write is charged and the watch cache has a quota in its namespace."""
         quotas = self._cache.of(self._resource) if self._cache.loaded.is_set() else None
         if not self._enabled or (quotas is not None and not len(quotas)):
             return False
@@ -105,7 +107,7 @@ class ResourceQuota:
         return quotas is None or bool(quotas.page(prefix, b"", 1)[0])
 
     async def _charge(self, admission: Admission) -> list[Put]:
-        """The quotas to write with the object. Raises errors.Forbidden."""
+        """Return the quota updates to write with the object. Raises errors.Forbidden."""
         evaluator = evaluator_of(admission.kind)
         assert evaluator is not None
         prefix = self._resource.storage_range(admission.namespace)

@@ -44,7 +44,10 @@ class RuntimeClass:
 
 
 def _place(spec: Object, scheduling: Object, admission: Admission) -> None:
-    """Send the pod to nodes that have the runtime. Raises errors.Forbidden."""
+    """Merge a RuntimeClass's node selector and tolerations into the pod spec.
+
+    Raises errors.Forbidden if the node selectors conflict.
+    """
     selector = spec.get("nodeSelector") or {}
     for label, value in (scheduling.get("nodeSelector") or {}).items():
         if selector.setdefault(label, value) != value:

@@ -1,7 +1,8 @@
-"""Pods run as an account that exists, and mount its token unless that is turned off.
+"""The ServiceAccount admission plugin.
 
-Source: the Kubernetes documents "Admission control in Kubernetes", section ServiceAccount, and
-"Configure Service Accounts for Pods"; texts as kube-apiserver 1.37 sends them.
+It requires a pod's service account to exist, and mounts its token unless that is turned off.
+Sources: the Kubernetes documents "Admission control in Kubernetes" and "Configure Service Accounts
+for Pods". The error texts are those of kube-apiserver 1.37.
 """
 
 import asyncio
@@ -18,12 +19,12 @@ DEFAULT = "default"
 TOKEN_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount"
 VOLUME_PREFIX = "kube-api-access-"
 TOKEN_SECONDS = 3607
-"""An hour, and a few seconds that mark a token which was mounted by default."""
+"""The lifetime of an automounted token: an hour, plus seven seconds that identify it as such."""
 ENFORCE_SECRETS = "kubernetes.io/enforce-mountable-secrets"
 LOOKS, PAUSE = 40, 0.05
-"""How often, and after how many seconds each, a new namespace's default account is looked for."""
+"""The number of lookups of a missing `default` service account, and the seconds between them."""
 _TRUE = ("1", "t", "T", "true", "True", "TRUE")
-"""As Go reads a boolean."""
+"""The strings that Go parses as true."""
 _CONTAINERS = {
     "initContainers": "init container",
     "containers": "container",
@@ -32,7 +33,7 @@ _CONTAINERS = {
 
 
 class ServiceAccount:
-    """Gives new pods an account, and the account's token."""
+    """Gives each new pod a service account and a volume with that account's token."""
 
     applies_to = (POD,)
     operations = (CREATE, UPDATE)
@@ -68,13 +69,18 @@ class ServiceAccount:
             raise errors.Forbidden(kind=POD, name=admission.name, message=wrong)
 
     async def _unlisted(self, admission: Admission, name: str | None, spec: Object) -> str:
-        """Why the account of that name does not allow the Secrets of `spec`; empty if it does."""
+        """Return an error text if the service account does not allow the Secrets in `spec`, or
+        "".
+        """
         account = await self._require(admission, name or DEFAULT)
         enforced = meta.annotations(account).get(ENFORCE_SECRETS) in _TRUE
         return unlisted_secret_error(spec, account) if enforced else ""
 
     async def _require(self, admission: Admission, name: str) -> Object:
-        """Raises errors.Forbidden. In a new namespace, `default` has a moment to appear."""
+        """Return the service account, or raise errors.Forbidden.
+
+        The `default` account is waited for briefly, because a new namespace may not have it yet.
+        """
         namespace = admission.namespace
         for look in range(LOOKS if name == DEFAULT else 1):
             if look:
@@ -91,7 +97,7 @@ class ServiceAccount:
 
 
 def mounts_token(spec: Object, account: Object) -> bool:
-    """The pod's field decides, else the account's; the default is true."""
+    """Return `automountServiceAccountToken` of the pod, else of the account, else True."""
     for configured in (spec, account):
         if configured.get("automountServiceAccountToken") is not None:
             return bool(configured["automountServiceAccountToken"])
@@ -99,7 +105,7 @@ def mounts_token(spec: Object, account: Object) -> bool:
 
 
 def mount_token(spec: Object, volume_name: str) -> None:
-    """Give each container that has nothing at `TOKEN_FOLDER` a token, a CA and its namespace."""
+    """Mount the token volume into each container that has no mount at `TOKEN_FOLDER`."""
     volumes = spec.get("volumes") or []
     existing = [each["name"] for each in volumes if each["name"].startswith(VOLUME_PREFIX)]
     name = existing[0] if existing else volume_name
@@ -115,7 +121,7 @@ def mount_token(spec: Object, volume_name: str) -> None:
 
 
 def token_volume(name: str) -> Object:
-    """What client libraries look for at `TOKEN_FOLDER`."""
+    """Return the projected volume with the token, the CA certificate and the namespace."""
     token = {"path": "token", "expirationSeconds": TOKEN_SECONDS}
     authority = {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}
     namespace = {
@@ -131,7 +137,7 @@ def token_volume(name: str) -> Object:
 
 
 def mirror_pod_error(spec: Object) -> str:
-    """What a mirror pod may not have."""
+    """Return an error text if a mirror pod refers to a service account or Secret, or ""."""
     if spec.get("serviceAccountName"):
         return "a mirror pod may not reference service accounts"
     if next(_secrets(spec), None):
@@ -144,7 +150,7 @@ def mirror_pod_error(spec: Object) -> str:
 
 
 def unlisted_secret_error(spec: Object, account: Object) -> str:
-    """Of an account whose pods may refer only to the Secrets that it lists."""
+    """Return an error text if the pod uses a Secret that its account does not list, or ""."""
     listed = {each.get("name") for each in account.get("secrets") or ()}
     pulled = {each.get("name") for each in account.get("imagePullSecrets") or ()}
     reason = f"is not allowed because service account {meta.name(account)} does not reference that"
@@ -158,7 +164,7 @@ def unlisted_secret_error(spec: Object, account: Object) -> str:
 
 
 def _secrets(spec: Object) -> Iterator[tuple[str, str]]:
-    """Place and name of each Secret that the pod's volumes and environment read."""
+    """Yield the location and name of each Secret that the pod's volumes and environment use."""
     for volume in spec.get("volumes") or ():
         if secret := volume.get("secret"):
             yield "volume with secret.secretName", secret.get("secretName") or ""

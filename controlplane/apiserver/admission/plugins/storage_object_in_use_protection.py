@@ -12,7 +12,7 @@ FINALIZERS = {
     kinds.PERSISTENT_VOLUME_CLAIM: "kubernetes.io/pvc-protection",
     kinds.VOLUME_ATTRIBUTES_CLASS: "kubernetes.io/vac-protection",
 }
-"""A controller removes them when the object is deleted and no longer in use."""
+"""The finalizer for each kind. A controller removes it once the deleted object is unused."""
 
 
 class StorageObjectInUseProtection:

@@ -33,18 +33,21 @@ _EVERYTHING = (
     PolicyRule((ALL,), non_resource_urls=(ALL,)),
 )
 _GC_FIELDS = ("ownerReferences", "finalizers", "managedFields", "selfLink")
-"""What of the metadata may change so that garbage collection can remove an object."""
+"""The metadata fields that the garbage collector may change without an escalation check."""
 
 
 class EscalationCheck:
-    """Both checks raise errors.Forbidden; `old` is None for an object that is being created."""
+    """Checks writes of roles and bindings for privilege escalation.
+
+    Both checks raise errors.Forbidden. `old` is None when the object is being created.
+    """
 
     def __init__(self, index: RbacIndex, authorizer: Authorizer) -> None:
         self._index = index
         self._authorizer = authorizer
 
     def check_role(self, user: User, role: Object, old: Object | None) -> None:
-        """Of a Role or ClusterRole."""
+        """Check that the user may write this Role or ClusterRole."""
         if users.MASTERS in user.groups or self._may_escalate(user, role, old):
             return
         if old is not None and _only_changes_gc_fields(role, old):
@@ -59,7 +62,10 @@ class EscalationCheck:
                 )
 
     def check_binding(self, user: User, binding: Object, old: Object | None) -> None:
-        """Of a RoleBinding or ClusterRoleBinding. Raises errors.NotFound if its role is missing."""
+        """Check that the user may write this RoleBinding or ClusterRoleBinding.
+
+        Raises errors.NotFound if the role that it refers to is missing.
+        """
         if users.MASTERS in user.groups or (
             old is not None and _only_changes_gc_fields(binding, old)
         ):
@@ -127,7 +133,7 @@ def _aggregates(role: Object) -> bool:
 
 
 def _only_changes_gc_fields(new: Object, old: Object) -> bool:
-    """Whether the update changes nothing but what holds the object back from its deletion."""
+    """Return whether the update changes only garbage collection fields, such as finalizers."""
     return _without_gc_fields(new) == _without_gc_fields(old)
 
 

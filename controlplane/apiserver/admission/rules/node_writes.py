@@ -1,9 +1,9 @@
-"""What the agent of a node may write: NodeRestriction's rules.
+"""The NodeRestriction rules for the objects that a kubelet writes.
 
-The node authoriser lets a node create pods, change nodes and so on, without seeing what it writes.
-Here the object is at hand: its own Node without the labels and taints that others rely on, mirror
-pods of its own, the status of its own pods. Source: the section "NodeRestriction" of the Kubernetes
-document "Admission control in Kubernetes"; texts as kube-apiserver 1.37 sends them.
+The Node authorizer lets a kubelet create pods, update nodes and so on, without seeing the object.
+These rules limit it to its own Node (except for labels and taints that others rely on), its own
+mirror pods, and the status of its own pods. Source: the section "NodeRestriction" of the Kubernetes
+document "Admission control in Kubernetes". The error texts are those of kube-apiserver 1.37.
 """
 
 import base64
@@ -43,14 +43,14 @@ _CLAIM_STATUS_OF_NODES = (
 
 
 class Refused(Exception):
-    """The text says why."""
+    """A NodeRestriction rule rejected the write; the message gives the reason."""
 
 
 def check(write: Admission, objects: Objects) -> None:
-    """Raises errors.Forbidden, or errors.NotFound for a pod or node that does not exist.
+    """Check a write by a kubelet. Writes by other users always pass.
 
-    Users who are not nodes may do what they may. Tokens and certificates that a node requests are
-    the business of `pod_credentials`.
+    Raises errors.Forbidden, or errors.NotFound for a pod or node that does not exist. Requests for
+    tokens and certificates are checked by `pod_credentials`.
     """
     if users.NODES not in write.user.groups:
         return
@@ -73,7 +73,7 @@ def forbidden(write: Admission, message: str) -> errors.Forbidden:
 
 
 def find(objects: Objects, resource: str, namespace: str, name: str) -> Object:
-    """Raises errors.NotFound."""
+    """Return the named object, or raise errors.NotFound."""
     found = objects.get(resource, namespace, name)
     if found is None:
         plural, _, group = resource.partition(".")
@@ -178,7 +178,7 @@ def _listed(part: Mapping[str, Any] | None, field: str) -> list[Any]:
 
 
 def _restricted(new: Mapping[str, str], old: Mapping[str, str]) -> str:
-    """Labels that differ and that the node may not set: pods are scheduled by them."""
+    """Return the changed labels that a kubelet may not set, because scheduling relies on them."""
     changed = {label for label, _ in new.items() ^ old.items()}
     return ", ".join(sorted(filter(_is_restricted, changed)))
 

@@ -1,8 +1,8 @@
-"""Which tokens and certificates a node may request: those of its own pods, for what they declare.
+"""The NodeRestriction rules for TokenRequests and PodCertificateRequests.
 
-The rest of NodeRestriction, about the two kinds of requests by which a node obtains credentials.
-Source: the section "NodeRestriction" of the Kubernetes document "Admission control in Kubernetes";
-texts as kube-apiserver 1.37 sends them.
+A kubelet may request credentials only for its own pods, and only those that the pods declare.
+Source: the section "NodeRestriction" of the Kubernetes document "Admission control in Kubernetes".
+The error texts are those of kube-apiserver 1.37.
 """
 
 from collections.abc import Iterator
@@ -21,10 +21,10 @@ from podling.kube.objects.meta import MIRROR, Object
 
 
 def check(write: Admission, objects: Objects, authorizer: Authorizer) -> None:
-    """Look at a TokenRequest or PodCertificateRequest as the client sent it, before defaults.
+    """Check a kubelet's TokenRequest or PodCertificateRequest, before defaults are applied.
 
-    Raises errors.Forbidden; errors.NotFound or errors.Conflict where the request may be right and
-    this server's cache behind, so that the node tries again.
+    Raises errors.Forbidden. If the request may be valid and this server's cache stale, raises
+    errors.NotFound or errors.Conflict instead, so that the kubelet retries.
     """
     node = write.user.node_name
     if users.NODES not in write.user.groups or write.operation != CREATE:
@@ -66,7 +66,7 @@ def _token(node: str, write: Admission, objects: Objects, authorizer: Authorizer
 
 
 def _audiences(pod: Object, objects: Objects) -> Iterator[str]:
-    """Whom the pod's volumes want tokens for: its own, and those of their CSI drivers."""
+    """Yield the token audiences that the pod's projected volumes and CSI drivers request."""
     for volume in (pod.get("spec") or {}).get("volumes") or ():
         for source in (volume.get("projected") or {}).get("sources") or ():
             if "serviceAccountToken" in source:
@@ -141,7 +141,7 @@ def _signers(pod: Object) -> Iterator[str]:
 
 
 def _allowed(write: Admission, authorizer: Authorizer, what: str, resource: str, name: str) -> bool:
-    """Whether RBAC allows nodes to request audiences that their pods do not declare."""
+    """Return whether RBAC lets the kubelet request an audience or signer that the pod omits."""
     attributes = Attributes(
         write.user,
         f"request-serviceaccounts-{what}",

@@ -1,6 +1,6 @@
-"""What a write adds to the quotas of its namespace, and why it may not. Pure.
+"""Calculates the quota usage that a write adds, and rejects it if a quota is exceeded. Pure.
 
-Source: `CheckRequest` of the admission plug-in ResourceQuota, whose texts these are.
+Source: `CheckRequest` of upstream's ResourceQuota plugin, whose error texts are used here.
 """
 
 from collections.abc import Iterable, Sequence
@@ -15,9 +15,9 @@ from podling.kube.quota.evaluator import Evaluator
 def charge(
     quotas: Iterable[Object], admission: Admission, evaluator: Evaluator, now: float
 ) -> list[Object]:
-    """The quotas whose `status.used` the write changes, with what is used after it.
+    """Return the quotas whose `status.used` the write changes, with their new usage.
 
-    Raises errors.Forbidden if one does not allow it.
+    Raises errors.Forbidden if a quota does not allow the write.
     """
     new, old = admission.obj, admission.old
     assert new is not None
@@ -51,7 +51,7 @@ def charge(
 
 
 def _unclear(quota: Object, obj: Object, evaluator: Evaluator) -> str:
-    """Why the quota cannot be evaluated for the object; empty if it can."""
+    """Return the reason why the quota cannot be evaluated for the object, or "" if it can."""
     limited = evaluator.matching(_amounts(quota, "hard"))
     if missing := evaluator.missing(limited, obj):
         return f"failed quota: {meta.name(quota)}: {missing}"

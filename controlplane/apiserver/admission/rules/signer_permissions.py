@@ -1,4 +1,4 @@
-"""Permissions on certificate signers: to approve, to sign, to attest trust bundles.
+"""Checks the permissions to approve, sign and attest for a certificate signer.
 
 Source: the section "Authorization" of the Kubernetes document "Certificates and Certificate Signing
 Requests", and kube-apiserver's plug-ins CertificateApproval, CertificateSigning,
@@ -35,7 +35,7 @@ def _is_unchanged(new: Object, old: Object) -> bool:
 
 
 def _may(user: User, verb: str, signer: str, authorizer: Authorizer) -> bool:
-    """For the signer, or for all of its domain."""
+    """Return whether the user has `verb` on the signer, or on all signers of its domain."""
     return any(
         authorizer.authorize(
             Attributes(
@@ -52,7 +52,7 @@ def _may(user: User, verb: str, signer: str, authorizer: Authorizer) -> bool:
 
 
 def subject_refusal(signer: str, organizations: list[str]) -> str:
-    """No CertificateSigningRequest may make its user a member of `system:masters`."""
+    """Return an error text for a client certificate request in `system:masters`, or ""."""
     if signer != CLIENT_SIGNER or users.MASTERS not in organizations:
         return ""
     return f"use of {CLIENT_SIGNER} signer with {users.MASTERS} group is not allowed"

@@ -1,4 +1,4 @@
-"""ClusterRoles for people and components, and whom they are bound to."""
+"""The default ClusterRoles for users and components, and their bindings."""
 
 from collections.abc import Mapping, Sequence
 
@@ -307,4 +307,4 @@ CLUSTER_ROLE_BINDINGS: Mapping[str, Sequence[str]] = {
     "system:service-account-issuer-discovery": ["Group system:serviceaccounts"],
     "system:volume-scheduler": ["User system:kube-scheduler"],
 }
-"""Each binds the ClusterRole of the same name."""
+"""The subjects of each ClusterRoleBinding, which binds the ClusterRole of the same name."""

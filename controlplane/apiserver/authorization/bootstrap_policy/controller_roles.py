@@ -1,4 +1,4 @@
-"""What each control loop may do, by the name of its service account in `kube-system`.
+"""The RBAC rules of each controller, by the name of its service account in `kube-system`.
 
 The ClusterRole is called `system:controller:NAME`, and so is its binding.
 """

@@ -1,4 +1,4 @@
-"""Roles in `kube-system` and `kube-public`, and whom they are bound to."""
+"""The default Roles in `kube-system` and `kube-public`, and their bindings."""
 
 from collections.abc import Mapping, Sequence
 
@@ -14,7 +14,7 @@ _SYSTEM, _PUBLIC = "kube-system", "kube-public"
 _READER = "extension-apiserver-authentication-reader"
 _CONTROLLER = "system:controller:"
 _CLUSTER_INFO = "kubeadm:bootstrap-signer-clusterinfo"
-"""Not of kube-apiserver but of kubeadm: lets those who have only a token find the cluster."""
+"""kubeadm's role that lets a client with only a bootstrap token read `cluster-info`."""
 _LOCKING = "system::leader-locking-"
 
 
@@ -39,7 +39,7 @@ ROLES: Mapping[tuple[str, str], Sequence[Object]] = {
         RECORD_EVENTS,
     ],
 }
-"""By namespace and name."""
+"""The rules of each Role, by namespace and name."""
 
 ROLE_BINDINGS: Mapping[tuple[str, str], tuple[str, Sequence[str]]] = {
     (_SYSTEM, f"system::{_READER}"): (
@@ -71,4 +71,4 @@ ROLE_BINDINGS: Mapping[tuple[str, str], tuple[str, Sequence[str]]] = {
         )
     },
 }
-"""By namespace and name: the Role, and its subjects."""
+"""The Role and subjects of each RoleBinding, by namespace and name."""

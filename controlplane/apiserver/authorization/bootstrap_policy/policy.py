@@ -1,8 +1,8 @@
-"""The tables as objects, ready to be reconciled with what a cluster has.
+"""Turns the tables of default roles and bindings into objects.
 
-Besides upstream's there are two things that Podling's processes need, since several components
-share one identity: the agent of a node is also its service proxy, and all control loops run as
-`system:kube-controller-manager`, which may therefore do what each of them may.
+Podling adds two things to upstream's, because some components share an identity: the node process
+is both kubelet and service proxy, and all controllers run as `system:kube-controller-manager`,
+which therefore has the permissions of each.
 """
 
 from collections.abc import Iterable, Iterator
@@ -30,14 +30,14 @@ from podling.kube.objects.cluster_roles import aggregated_rules
 from podling.kube.objects.meta import Object
 
 NODE_RULES = tuple(map(PolicyRule.from_object, CLUSTER_ROLES["system:node"]))
-"""What the node authoriser allows where it does not look at single objects."""
+"""The rules that the Node authorizer applies where it does not check individual objects."""
 
 _ALL_CONTROLLERS = "podling:controllers"
 _AGGREGATE = f"{GROUP}/aggregate-to-"
 
 
 def objects() -> Iterator[Object]:
-    """Every default object, fresh; roles before the bindings that name them."""
+    """Yield a new copy of every default role and binding, each role before its bindings."""
     for name in AGGREGATED:
         selector = {"matchLabels": {_AGGREGATE + name: "true"}}
         yield _object("ClusterRole", name, aggregationRule={"clusterRoleSelectors": [selector]})
@@ -52,7 +52,7 @@ def objects() -> Iterator[Object]:
 
 
 def for_new_cluster() -> list[Object]:
-    """The default objects, with the rules that aggregation will give to some of them."""
+    """Return the default roles and bindings, with the rules of aggregated roles filled in."""
     found = list(objects())
     roles = {meta.name(obj): obj for obj in found if obj["kind"] == "ClusterRole"}
     # `admin` gathers what `edit` has, and that what `view` has.
@@ -85,7 +85,7 @@ def _binding(name: str, role: str, subjects: Iterable[str], namespace: str = "")
 
 
 def _subject(text: str) -> Object:
-    """From `User NAME`, `Group NAME` or `ServiceAccount NAMESPACE/NAME`."""
+    """Parse a subject written as `User NAME`, `Group NAME` or `ServiceAccount NAMESPACE/NAME`."""
     kind, name = text.split(" ")
     if kind == "ServiceAccount":
         namespace, name = name.split("/")

@@ -1,4 +1,4 @@
-"""The words that the tables of roles are written in."""
+"""Shorthand for writing the PolicyRules in the role tables."""
 
 from podling.kube.objects.meta import Object
 
@@ -13,7 +13,7 @@ READ_CHANGE = f"{READ} {CHANGE}"
 
 
 def allow(verbs: str, groups: str, resources: str, names: str = "") -> Object:
-    """A rule for resources; each argument is a list with blanks between."""
+    """Return a PolicyRule for resources. Each argument is a space-separated list."""
     rule = {
         "apiGroups": sorted("" if group == CORE else group for group in groups.split()),
         "resources": sorted(resources.split()),
@@ -23,7 +23,7 @@ def allow(verbs: str, groups: str, resources: str, names: str = "") -> Object:
 
 
 def allow_paths(verbs: str, paths: str) -> Object:
-    """A rule for paths that are no resources."""
+    """Return a PolicyRule for non-resource URLs."""
     return {"nonResourceURLs": sorted(paths.split()), "verbs": sorted(verbs.split())}
 
 

@@ -17,7 +17,7 @@ _Response = health_pb2.HealthCheckResponse
 
 
 class HealthService(health_pb2_grpc.HealthServicer):  # type: ignore[misc] # it has no types
-    """Checks on request, so it costs nothing while no client asks."""
+    """The gRPC health service. It checks readiness on demand, so it costs nothing when idle."""
 
     def __init__(self, readiness: Readiness, services: Collection[str]) -> None:
         self._readiness = readiness

@@ -1,7 +1,7 @@
-"""Messages of gRPC calls are read when there is room for them, as the bodies of requests are.
+"""Limits the memory that incoming gRPC messages use, as `request_bodies` does for HTTP.
 
-The gRPC library reads the message of a unary call before it runs any of our code. To it, therefore,
-every call here is one that streams its requests; what a client sends is the same.
+The gRPC library reads a unary call's message before it runs any of our code. So every call is
+registered as client-streaming, which looks the same on the wire.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 
 READERS = 32
-"""Calls whose messages are read concurrently, each of up to 3 MiB; the others wait."""
+"""The number of calls whose messages, of up to 3 MiB each, are read concurrently."""
 
 
 class _Message(NamedTuple):
@@ -27,10 +27,10 @@ class _Message(NamedTuple):
 
 
 class MessageBudget(grpc.aio.ServerInterceptor):
-    """Bounds the messages of all calls together."""
+    """An interceptor that limits the total size of the messages of all calls in progress."""
 
     def __init__(self, bytes_max: int, seconds: float) -> None:
-        """`seconds` is how long a message may take to come."""
+        """`seconds` is the timeout for receiving one message."""
         self.budget = BodyBudget(bytes_max)
         self._seconds = seconds
         self._readers = asyncio.Semaphore(READERS)
@@ -63,7 +63,9 @@ class MessageBudget(grpc.aio.ServerInterceptor):
         return grpc.stream_unary_rpc_method_handler(answer, measured, handler.response_serializer)
 
     async def _read(self, messages: AsyncIterator[_Message], context: Any, share: BodyShare) -> Any:
-        """The one message of a call, which is ended if it does not come or has no room."""
+        """Read a call's only message. Aborts the call on a timeout or when the budget is used
+        up.
+        """
         try:
             async with self._readers, asyncio.timeout(self._seconds):
                 message = await anext(messages)

@@ -1,7 +1,7 @@
-"""`podling.cluster.v1.Objects`: the objects of the cluster over gRPC.
+"""The gRPC service `podling.cluster.v1.Objects`, which reads and writes API objects.
 
-What changes something goes through the REST function, so that the two frontends cannot differ;
-lists and watches take their bytes from the same cache.
+Writes go through the REST handler, so that the two frontends cannot differ. Lists and watches are
+served from the same watch cache.
 """
 
 from collections.abc import AsyncIterator, Callable, Hashable
@@ -38,8 +38,7 @@ _PATCH_TYPES = {
     cluster_pb2.PatchRequest.JSON: PatchType.JSON_PATCH,
 }
 PAGE_BYTES = 2 << 20
-"""After which a page of a list ends: gRPC's clients take messages of 4 MiB, and one object may have
-1.5."""
+"""The size at which a list page ends. gRPC clients accept 4 MiB, and an object may have 1.5."""
 
 
 class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
@@ -164,7 +163,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         content_type: str = JSON,
         query: dict[str, str] | None = None,
     ) -> cluster_pb2.ObjectResponse:
-        """What the REST function answers."""
+        """Pass a call to the REST handler, and return its response."""
         headers = {"accept": JSON, "content-type": content_type}
         try:
             user, impersonated = self._user_of(context), _impersonated(context)
@@ -186,14 +185,16 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         return found
 
     async def _object_path(self, context: Any, request: Any, subresource: str = "") -> str:
-        """Of one object. Without a name it would be that of the whole collection."""
+        """Return the REST path of one object. Aborts the call if it has no name, since the path
+        would then address the whole collection.
+        """
         resource = await self._resource(context, request)
         if not request.name:
             await status_codes.abort(context, errors.BadRequest("name is required"))
         return resource.kind.path(request.namespace, request.name, subresource)
 
     async def _authorize(self, context: Any, resource: Resource, requested: Any, verb: str) -> None:
-        """Raises ApiError, also for a resource without that verb."""
+        """Authorize a list or watch. Raises ApiError, also if the resource lacks that verb."""
         query = {"watch": "true"} if verb == "watch" else {}
         if requested.field_selector:
             query["fieldSelector"] = requested.field_selector
@@ -210,7 +211,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
 
 
 class _Frames:
-    """Implements WatchFormat: each event is one encoded WatchEvent."""
+    """The `WatchFormat` that encodes each event as one WatchEvent message."""
 
     key: Hashable = "podling.cluster.v1"
 
@@ -238,7 +239,7 @@ def _encode(what: Any, **fields: Any) -> bytes:
 
 
 def user_of_peer(context: Any) -> User:
-    """Who calls, by the client certificate of the connection."""
+    """Return the user named by the connection's client certificate, or the anonymous user."""
     found = context.auth_context().get("x509_pem_cert")
     return _identify(found[0]) if found else users.ANONYMOUS_USER
 

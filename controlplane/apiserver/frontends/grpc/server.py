@@ -23,14 +23,14 @@ from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from podling.kube.objects import errors
 
 STOP_GRACE = 1.0
-"""Seconds that calls under way have when the server stops."""
+"""Seconds that calls in progress get to finish when the server stops."""
 STREAMS_MAX = 1000
-"""Calls of one connection at a time."""
+"""The most concurrent calls on one connection."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaReport:
-    """What is known of one control-plane replica."""
+    """The Raft status of one control-plane replica."""
 
     name: str
     peer_address: str = ""
@@ -43,11 +43,11 @@ class ReplicaReport:
 
 @dataclass(frozen=True, slots=True)
 class ClusterReport:
-    """What the answering replica knows of the cluster."""
+    """The status of the cluster, as seen by the responding replica."""
 
     replica: str
     leader: str
-    """Empty if it knows none."""
+    """The name of the Raft leader; empty if it is unknown."""
     replicas: tuple[ReplicaReport, ...]
 
 
@@ -57,24 +57,24 @@ ReportCluster = Callable[[], Awaitable[ClusterReport]]
 
 @dataclass(frozen=True, slots=True)
 class GrpcServerConfig:
-    """Where and as whom it listens."""
+    """The addresses, TLS files and limits of the gRPC server."""
 
     address: str
-    """`host:port`; port 0: a free one."""
+    """The `host:port` to listen on; port 0 picks a free one."""
     tls: TlsFiles | None
-    """Clients must show a certificate. None: in the clear, every caller anonymous."""
+    """TLS files; clients must present a certificate. None means plaintext and anonymous callers."""
     podling_version: str
     message_bytes_max: int = 64 << 20
-    """What the messages of all calls may take together."""
+    """The most bytes that the messages of all calls in progress may use together."""
     message_seconds: float = 10.0
-    """How long a call's message may take to come."""
+    """The timeout for receiving a call's message."""
     handshake_seconds: float = GRPC_HANDSHAKE_SECONDS
     shared_address: str = ""
     """A further `host:port` on which all replicas of a machine listen (SO_REUSEPORT)."""
 
 
 class GrpcServer:
-    """Component; to be started after the core that it serves."""
+    """The gRPC server component. Start it after the `ApiCore` that it serves."""
 
     name = "apiserver-grpc"
 
@@ -89,7 +89,9 @@ class GrpcServer:
         """The port it listens on, once started."""
 
     async def start(self) -> None:
-        """Raises OSError if the address cannot be bound or a file cannot be read."""
+        """Start listening. Raises OSError if the address cannot be bound or a file cannot be
+        read.
+        """
         server = grpc.aio.server(
             interceptors=[self.messages],
             options=[
@@ -124,7 +126,7 @@ class GrpcServer:
         return ANONYMOUS_USER if self._core.authentication.callers.is_revoked(user) else user
 
     async def stop(self) -> None:
-        """Unready first; then calls under way have a moment to end."""
+        """Report NOT_SERVING, then give calls in progress `STOP_GRACE` seconds to finish."""
         if self._server is not None:
             self._health.shut_down()
             await self._server.stop(STOP_GRACE)
@@ -132,7 +134,7 @@ class GrpcServer:
 
 
 class ClusterService(cluster_pb2_grpc.ClusterServicer):
-    """Serves what the replica knows."""
+    """The gRPC service that reports the cluster's status, as this replica sees it."""
 
     def __init__(
         self, report: ReportCluster, user_of: Callable[[Any], User], podling_version: str

@@ -1,4 +1,4 @@
-"""Failures of the API on gRPC: a code, a text, and the whole Status in the trailing metadata."""
+"""Maps API errors to gRPC: a code, a message, and the full Status in the trailing metadata."""
 
 from typing import Any, NoReturn
 

@@ -1,7 +1,8 @@
-"""ComponentStatus: whether scheduler, controllers and store are well, as of now. Read only.
+"""Serves the read-only ComponentStatus kind: the health of scheduler, controllers and store.
 
-The scheduler and the controllers are healthy while their leader renews its lease, wherever it runs;
-the store is while this server reads it. (kube-apiserver probes their ports on its own machine.)
+The scheduler and the controllers are healthy while their leader renews its Lease, wherever it runs.
+The store is healthy while this server can read it. (kube-apiserver probes their ports on its own
+machine instead.)
 """
 
 from collections.abc import Iterator
@@ -21,12 +22,12 @@ from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.meta import Object
 
 LED = {"controller-manager": "kube-controller-manager", "scheduler": "kube-scheduler"}
-"""Component -> the lease of its leader, in `kube-system`."""
+"""The name of each component's leader election Lease in `kube-system`."""
 STORE = "etcd-0"
 
 
 class ComponentStatuses:
-    """`handle` implements `unstored.Handler`."""
+    """The `unstored.Handler` for ComponentStatus."""
 
     def __init__(self, cache: WatchCache, leases: Resource, clock: WallClock) -> None:
         self._cache = cache
@@ -63,7 +64,7 @@ class ComponentStatuses:
 
 
 def _entry(value: bytes) -> Encoded:
-    """As if it were stored."""
+    """Wrap JSON as a watch cache entry, so that it is rendered like a stored object."""
     return Encoded(b"", 0, value, 0, {}, {})
 
 

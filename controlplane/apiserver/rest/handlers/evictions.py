@@ -26,13 +26,13 @@ from podling.kube.objects import (
 from podling.kube.objects.meta import Object
 
 MAX_DISRUPTED = 2000
-"""Evictions that the disruption controller has not confirmed yet."""
+"""The most evictions of one budget that the disruption controller has not yet confirmed."""
 ATTEMPTS = 20
-"""At a pod that changes between the look at it and its deletion."""
+"""The most attempts to evict a pod that changes between the check and the delete."""
 
 
 class Evictions:
-    """Raises ApiError or StorageError."""
+    """Implements pod eviction. Its methods raise ApiError or StorageError."""
 
     def __init__(self, registry: Registry, lists: ObjectLists, catalogue: Catalogue) -> None:
         self._registry = registry
@@ -53,7 +53,10 @@ class Evictions:
         raise _refusal(f"The pod {name} keeps changing.", retry_after=10)
 
     async def _permit(self, pod: Object, call: Call) -> bool:
-        """Spend what the eviction costs. False: the pod may go only as long as it is not ready."""
+        """Charge the eviction to the pod's disruption budget, if it has to be charged.
+
+        Returns False if the pod may be deleted only while it is unchanged, because it is not ready.
+        """
         if pod_state.is_finished(pod) or meta.is_deleting(pod):
             return True
         if pod_state.phase(pod) == "Pending":
@@ -78,7 +81,9 @@ class Evictions:
         await self._registry.delete(resource, namespace, name, options, call)
 
     async def _budget(self, pod: Object) -> Object | None:
-        """The one budget that selects the pod."""
+        """Return the PodDisruptionBudget that selects the pod, or None. More than one is an
+        error.
+        """
         resource = self._catalogue.of(kinds.POD_DISRUPTION_BUDGET)
         page = await self._lists.page(resource, meta.namespace(pod), ListOptions())
         found = [budget for entry in page.entries if _selects(budget := entry.decode(), pod)]
@@ -117,7 +122,7 @@ def _selects(budget: Object, pod: Object) -> bool:
 
 
 def _is_harmless(pod: Object, budget: Object) -> bool:
-    """Whether a pod that is not ready can go without spending anything."""
+    """Return whether the pod is not ready and may be evicted without charging the budget."""
     if pod_state.is_ready(pod):
         return False
     status = budget.get("status") or {}
@@ -127,7 +132,10 @@ def _is_harmless(pod: Object, budget: Object) -> bool:
 
 
 def _check(budget: Object, status: Object) -> None:
-    """Raises TooManyRequests, or Forbidden for a budget that waits for its controller."""
+    """Raise TooManyRequests if the budget allows no disruption now.
+
+    Raises Forbidden if too many of its evictions are still unconfirmed.
+    """
     name = meta.name(budget)
     if status.get("observedGeneration", 0) < meta.generation(budget):
         text = f"The disruption budget {name} is still being processed by the server."
@@ -159,7 +167,7 @@ def _refusal(text: str, retry_after: int) -> errors.TooManyRequests:
 
 
 def _disrupted(options: DeleteOptions, now: float) -> Change:
-    """Say on the pod why it goes; the preconditions are those of the deletion."""
+    """Return the change that sets the pod's DisruptionTarget condition, if preconditions hold."""
     reason, text = "EvictionByEvictionAPI", "Eviction API: evicting"
 
     def change(old: Object) -> Object:

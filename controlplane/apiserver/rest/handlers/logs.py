@@ -1,7 +1,7 @@
-"""A pod's `/log`: fetched from the node agent that runs it, and passed on as it comes.
+"""Serves a pod's `/log` by streaming it from the pod's kubelet.
 
-Parameters are those of PodLogOptions; the node agent answers under
-`/containerLogs/NAMESPACE/POD/CONTAINER` as every kubelet does.
+The parameters are those of PodLogOptions. The kubelet serves the log under
+`/containerLogs/NAMESPACE/POD/CONTAINER`.
 """
 
 import re
@@ -25,14 +25,14 @@ from podling.kube.objects.meta import Object
 CONTAINER_LISTS = ("containers", "initContainers", "ephemeralContainers")
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _NUMBERS = {"tailLines": 0, "sinceSeconds": 1, "limitBytes": 1}
-"""Parameter -> its least value."""
+"""The minimum value of each numeric parameter."""
 _FLAGS = ("follow", "previous", "timestamps")
 _HOST = re.compile(r"[A-Za-z0-9._-]+|[0-9A-Fa-f:.]+")
 
 
 @dataclass(frozen=True, slots=True)
 class NodeAddress:
-    """Where a node agent serves its own HTTPS interface."""
+    """The address of a kubelet's HTTPS API."""
 
     node: str
     host: str
@@ -40,7 +40,7 @@ class NodeAddress:
 
 
 class LogStream(Protocol):
-    """A node agent's answer."""
+    """A kubelet's streamed response."""
 
     status: int
 
@@ -53,7 +53,7 @@ class NodeLogs(Protocol):
     def open(
         self, address: NodeAddress, path: str, query: Mapping[str, str]
     ) -> AbstractAsyncContextManager[LogStream]:
-        """Raises OSError or TimeoutError if the node agent cannot be reached."""
+        """Start a GET request to a kubelet. Raises OSError or TimeoutError if it is unreachable."""
 
 
 class NodeStreams(Protocol):
@@ -62,20 +62,23 @@ class NodeStreams(Protocol):
     async def upgrade(
         self, method: str, address: NodeAddress, target: str, headers: Mapping[str, str]
     ) -> Upgrade:
-        """`target`: path and query, percent-encoded. Raises UpgradeError."""
+        """Request an upgraded connection from a kubelet. Raises UpgradeError.
+
+        `target` is the percent-encoded path and query.
+        """
 
 
 class RestLogs:
     """Implements `GET pods/NAME/log`."""
 
     def __init__(self, registry: Registry, nodes: NodeLogs, node_resource: Resource) -> None:
-        """`node_resource`: where Nodes are found."""
+        """`node_resource` is the resource record of Nodes."""
         self._registry = registry
         self._node_resource = node_resource
         self._nodes = nodes
 
     async def get(self, request: ObjectRequest) -> ApiResponse:
-        """Raises ApiError for what can be known before the log begins."""
+        """Stream a container's log. Raises ApiError for failures before the log begins."""
         query = request.http.query
         pod = encoded.load(
             POD, await self._registry.get(request.stored, request.namespace, request.name)
@@ -104,7 +107,7 @@ class RestLogs:
 
 
 class _LogBody:
-    """Passes a log on."""
+    """Copies a kubelet's log stream into the response."""
 
     def __init__(
         self,
@@ -129,7 +132,7 @@ class _LogBody:
 
 
 async def address_of(registry: Registry, node_resource: Resource, pod: Object) -> NodeAddress:
-    """The agent of the pod's node. Raises ApiError if there is none."""
+    """Return the address of the pod's kubelet. Raises ApiError if there is none."""
     node_name = (pod.get("spec") or {}).get("nodeName")
     if not node_name:
         raise errors.BadRequest(f"pod {meta.name(pod)} does not have a host assigned")
@@ -142,7 +145,7 @@ async def _read_all(stream: LogStream) -> str:
 
 
 def log_options(query: Mapping[str, str]) -> dict[str, str]:
-    """The parameters that the node agent is request with. Raises errors.Invalid."""
+    """Validate PodLogOptions, and return the query for the kubelet. Raises errors.Invalid."""
     options = {name: "true" for name in _FLAGS if is_true(query.get(name))}
     wrong: list[FieldError] = []
     for name, least in _NUMBERS.items():
@@ -172,7 +175,10 @@ def log_options(query: Mapping[str, str]) -> dict[str, str]:
 
 
 def choose_container(pod: Object, wanted: str) -> str:
-    """The container meant: by name, by annotation, or the only one. Raises errors.BadRequest."""
+    """Return the named container, else the annotated default, else the only one.
+
+    Raises errors.BadRequest.
+    """
     spec: dict[str, Any] = pod.get("spec") or {}
     names = {kind: [one["name"] for one in spec.get(kind) or ()] for kind in CONTAINER_LISTS}
     everyone = [name for listed in names.values() for name in listed]
@@ -191,7 +197,10 @@ def choose_container(pod: Object, wanted: str) -> str:
 
 
 def node_address(node: Object) -> NodeAddress:
-    """From what the node agent reports. Raises errors.ServiceUnavailable until it does."""
+    """Return the kubelet's address from a Node's status.
+
+    Raises errors.ServiceUnavailable if the kubelet has not reported it yet.
+    """
     status = node.get("status") or {}
     addresses = {one.get("type"): one.get("address") for one in status.get("addresses") or ()}
     host = addresses.get("InternalIP") or addresses.get("Hostname")
@@ -210,7 +219,7 @@ def node_address(node: Object) -> NodeAddress:
 
 
 def refusal(status: int, text: str) -> errors.ApiError:
-    """The kubelet's response, as this server's own."""
+    """Convert a kubelet's error response into an API error."""
     if status == 400:
         return errors.BadRequest(text)
     if status == 404:

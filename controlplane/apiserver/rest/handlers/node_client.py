@@ -1,6 +1,4 @@
-"""The API server's own HTTP client: kubelets, for logs and streams, and the servers
-behind `/proxy`.
-"""
+"""The API server's HTTP client for kubelets (logs, streams, metrics) and `/proxy` backends."""
 
 import asyncio
 import ssl
@@ -19,28 +17,31 @@ from podling.controlplane.apiserver.rest.handlers.proxy_targets import Target
 
 CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 30.0
-"""How long a node agent may take to begin its answer; a log that is followed has no end."""
+"""Seconds that a kubelet may take to start its response. A followed log has no time limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class KubeletClientFiles:
-    """Paths of PEM files."""
+    """The paths of the PEM files for connections to kubelets."""
 
     certificate: str
     key: str
     ca: str
-    """Signs the certificates of node agents."""
+    """The CA bundle that verifies the serving certificates of kubelets."""
 
 
 def client_context(files: KubeletClientFiles) -> ssl.SSLContext:
-    """Raises OSError. Node agents are known by the address in their certificate."""
+    """Return the TLS context for kubelets, whose certificates must name their address.
+
+    Raises OSError.
+    """
     context = verifying_context(cafile=files.ca)
     context.load_cert_chain(files.certificate, files.key)
     return context
 
 
 class KubeletClient:
-    """Component, `api_core.NodeClient`."""
+    """The component that implements `NodeClient` over HTTP."""
 
     name = "kubelet-client"
 
@@ -147,7 +148,7 @@ def _unverified() -> ssl.SSLContext:
 
 
 class _HttpAnswer:
-    """Implements `logs.LogStream` and `proxy.ProxiedAnswer`."""
+    """An HTTP response as a `logs.LogStream` and `proxy.ProxiedAnswer`."""
 
     def __init__(self, response: aiohttp.ClientResponse) -> None:
         self.status = response.status

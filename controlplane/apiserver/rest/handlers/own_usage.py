@@ -1,4 +1,4 @@
-"""What the process of this API server uses, for the pod that stands for it in `kube-system`.
+"""Measures this process's CPU and memory, for the pod that represents it in `kube-system`.
 
 No kubelet runs that pod, so no node reports on it.
 """
@@ -17,20 +17,20 @@ from podling.kube.objects.meta import Object
 
 COMPONENT = "kube-apiserver"
 WINDOW_MIN = 15.0
-"""Seconds. A shorter window would mostly measure the request for the figures itself."""
+"""The shortest window in seconds. A shorter one would mostly measure the metrics request."""
 
 
 class Sample(NamedTuple):
     """The counters of a process at one moment."""
 
     seconds: float
-    """On the event loop's clock."""
+    """The time of the sample, on the event loop's clock."""
     cpu_seconds: float
     resident_bytes: int
 
 
 def sample_process() -> Sample:
-    """The memory is zero on a system without /proc."""
+    """Sample this process's CPU time and memory. The memory is zero on a system without /proc."""
     pages = 0
     with contextlib.suppress(OSError):
         pages = int(Path("/proc/self/statm").read_text().split()[1])
@@ -39,7 +39,7 @@ def sample_process() -> Sample:
 
 
 class OwnUsage:
-    """Measures on request: the CPU rate is the mean since an earlier request, or the start."""
+    """Measures usage on request. The CPU rate is the mean since an earlier request, or startup."""
 
     def __init__(
         self, replica: str, clock: WallClock, sample: Callable[[], Sample] = sample_process

@@ -1,10 +1,10 @@
-"""Links of servers behind `/proxy`, made to lead through it. Pure.
+"""Rewrites the links in proxied responses so that they lead through `/proxy`. Pure.
 
     Location: /login              /api/v1/namespaces/default/pods/web/proxy/login
-    <img src="/logo.png">         the same
-    <a href="b">, other hosts     as they are
+    <img src="/logo.png">         gets the same prefix
+    <a href="b">, other hosts     unchanged
 
-Source: what k8s.io/apimachinery's `util/proxy` rewrites.
+Source: k8s.io/apimachinery's `util/proxy`.
 """
 
 import re
@@ -28,17 +28,17 @@ _ATTRIBUTE = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class ProxiedLinks:
-    """Of one request."""
+    """Rewrites the links in the response to one proxied request."""
 
     prefix: str
     """The path of `/proxy`, without a slash at its end."""
     own_host: str
-    """By which the client calls this server."""
+    """The host name by which the client addresses this server."""
     hosts: frozenset[str]
-    """By which the server behind may call itself."""
+    """The host names by which the backend may refer to itself."""
 
     def url(self, url: str) -> str:
-        """Where a URL leads through the proxy; as it is if it leads elsewhere."""
+        """Rewrite a URL to lead through the proxy; relative and foreign URLs stay unchanged."""
         try:
             parts = urlsplit(url)
         except ValueError:
@@ -78,7 +78,7 @@ class ProxiedLinks:
 
 
 class _Tags(HTMLParser):
-    """Finds where start tags are, but not in scripts, styles and comments."""
+    """Finds the positions of HTML start tags, outside scripts, styles and comments."""
 
     def __init__(self) -> None:
         super().__init__(convert_charrefs=False)

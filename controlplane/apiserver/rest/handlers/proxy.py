@@ -1,8 +1,7 @@
-"""`pods/NAME/proxy`, `services/NAME/proxy` and `nodes/NAME/proxy`: HTTP to what runs there.
+"""The `/proxy` subresource of pods, Services and nodes: an HTTP proxy to what runs there.
 
-Requests and answers pass as they are, whole bodies at a time never, but for what belongs to one
-connection or to this server: its clients' credentials stay here. Links that would miss the proxy
-are rewritten (`proxied_links`).
+Requests and responses are streamed unchanged, except that hop-by-hop headers and the client's
+credentials are not forwarded. Links that would bypass the proxy are rewritten (`proxied_links`).
 """
 
 from collections.abc import AsyncIterator, Mapping
@@ -37,7 +36,7 @@ from podling.kube.objects.meta import Object
 
 SERVICE_NAME = "kubernetes.io/service-name"
 PAGE_MAX = 1 << 20
-"""Bytes of a page whose links are rewritten."""
+"""The size in bytes of the largest HTML page whose links are rewritten."""
 BYTES_OF_A_VALUE = 32
 KEPT_HERE = frozenset(
     (
@@ -55,16 +54,16 @@ KEPT_HERE = frozenset(
         "upgrade",
     )
 )
-"""Headers of one connection, or of the client's identity."""
+"""The hop-by-hop and credential headers, which are not forwarded."""
 
 
 class ProxiedAnswer(LogStream, Protocol):
-    """What the server behind says."""
+    """The response of a proxy backend."""
 
     headers: Mapping[str, str]
-    """Names in lower case."""
+    """The response headers, with lowercase names."""
     cookies: tuple[str, ...]
-    """Those that it sets."""
+    """The values of the response's `Set-Cookie` headers."""
 
 
 class ProxyClient(Protocol):
@@ -78,16 +77,19 @@ class ProxyClient(Protocol):
         headers: Mapping[str, str],
         body: AsyncIterator[bytes] | None,
     ) -> AbstractAsyncContextManager[ProxiedAnswer]:
-        """`path` with its query, percent-encoded. Raises OSError if there is no answer."""
+        """Send a request to a backend. Raises OSError if it does not respond.
+
+        `path` includes the query, and is percent-encoded.
+        """
 
     async def forward_upgrade(
         self, method: str, target: Target, path: str, headers: Mapping[str, str]
     ) -> Upgrade:
-        """Raises UpgradeError."""
+        """Send an upgrade request to a backend. Raises UpgradeError."""
 
 
 class RestProxy:
-    """Raises ApiError for what is not the answer of the server behind."""
+    """Implements `/proxy`. Failures other than the backend's own response raise ApiError."""
 
     def __init__(
         self,
@@ -108,7 +110,7 @@ class RestProxy:
     async def handle(
         self, http: ApiRequest, route: Route, resource: Resource, body: Body | None
     ) -> ApiResponse:
-        """`body`, if it has yet to come, is passed on as it does."""
+        """Admit a request and forward it to its backend. An unread `body` is streamed."""
         tail = proxy_targets.raw_tail(http.path, route)
         warnings = await connect_admission.admit(
             self._registry, http, route, resource, {"path": tail}
@@ -160,7 +162,9 @@ class RestProxy:
         raise errors.ServiceUnavailable(f'no endpoints available for service "{wanted.name}"')
 
     async def _is_pod(self, namespace: str, target: Target) -> bool:
-        """Whether the endpoint's pod has its address: an EndpointSlice can name any address."""
+        """Return whether the endpoint's pod has that address, since an EndpointSlice can name
+        any.
+        """
         try:
             entry = await self._lists.one(self._catalogue.of(POD), namespace, target.pod, 0)
         except errors.NotFound:
@@ -223,7 +227,7 @@ class RestProxy:
     async def _rewritten(
         self, pieces: AsyncIterator[bytes], links: ProxiedLinks
     ) -> AsyncIterator[bytes]:
-        """A page with links through the proxy; what is longer than PAGE_MAX stays as it is."""
+        """Yield an HTML page with rewritten links. A page longer than PAGE_MAX stays unchanged."""
         page = bytearray()
         async for piece in pieces:
             page += piece

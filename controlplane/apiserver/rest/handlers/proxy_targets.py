@@ -1,7 +1,6 @@
-"""Where a request for `/proxy` goes: upstream's rules for names, ports and paths. Pure.
+"""Finds the backend of a `/proxy` request, by upstream's rules for names and ports. Pure.
 
-The name may say more than the object's: `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`, where the port
-may be empty.
+The name in the URL is `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`, where the port may be empty.
 """
 
 from collections.abc import Iterable
@@ -17,23 +16,23 @@ SCHEMES = ("http", "https")
 
 @dataclass(frozen=True, slots=True)
 class ProxyName:
-    """What the name in the path says."""
+    """The object name, scheme and port in a `/proxy` URL."""
 
     name: str
     scheme: str = ""
     port: str = ""
-    """A number, or the name of a service's port."""
+    """A port number, or the name of a Service port."""
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """A server behind the API server."""
+    """The address of a proxy backend."""
 
     scheme: str
     host: str
     port: int
     is_node_agent: bool = False
-    """It knows this server by its certificate, and this server it by the cluster's authority."""
+    """Whether the backend is a kubelet, which is reached with mutual TLS and the cluster's CA."""
     pod: str = ""
     """The pod that a Service's endpoint refers to."""
 
@@ -44,7 +43,7 @@ class Target:
 
 
 def parse_name(text: str) -> ProxyName:
-    """Raises errors.BadRequest."""
+    """Parse `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`. Raises errors.BadRequest."""
     match text.split(":"):
         case [name] if name:
             return ProxyName(name)
@@ -56,7 +55,7 @@ def parse_name(text: str) -> ProxyName:
 
 
 def raw_tail(path: str, route: Route) -> str:
-    """What follows `/proxy` in a path, percent-encoded as it came; empty without a slash."""
+    """Return the still percent-encoded path after `/proxy`, or "" if no slash follows it."""
     segments = 7 if route.namespace else 5  # /api/v1/namespaces/N/pods/NAME/proxy
     at = 0
     for _ in range(segments):
@@ -69,7 +68,7 @@ def raw_tail(path: str, route: Route) -> str:
 
 
 def of_pod(pod: Object, wanted: ProxyName) -> Target:
-    """The first port that a container names, unless the request names one."""
+    """Return a pod as a backend, on the requested port or else its first container port."""
     address = (pod.get("status") or {}).get("podIP")
     if not address:
         raise errors.BadRequest(f"pod {wanted.name} has no address yet")
@@ -84,7 +83,7 @@ def of_pod(pod: Object, wanted: ProxyName) -> Target:
 
 
 def of_node(node: Object, wanted: ProxyName) -> Target:
-    """The node's agent, unless the request names another port."""
+    """Return a node as a backend: its kubelet, unless the request names another port."""
     agent = logs.node_address(node)
     if wanted.port in ("", str(agent.port)):
         return Target("https", agent.host, agent.port, is_node_agent=True)
@@ -92,7 +91,7 @@ def of_node(node: Object, wanted: ProxyName) -> Target:
 
 
 def of_service(service: Object, slices: Iterable[Object], wanted: ProxyName) -> list[Target]:
-    """Its ready endpoints. Raises errors.ServiceUnavailable if there is none."""
+    """Return the ready endpoints of a Service. Raises errors.ServiceUnavailable if it has none."""
     name = wanted.port
     if name.isdecimal():
         ports = service["spec"].get("ports") or ()

@@ -1,7 +1,7 @@
-"""Answers requests for metrics.k8s.io, by which `kubectl top` and autoscalers learn what is used.
+"""Serves metrics.k8s.io, from which `kubectl top` and autoscalers read resource usage.
 
-Node agents are queried each time; nothing is kept here. What a node does not report is left out,
-as is a report that cannot be read, and a pod that has just been started.
+Kubelets are queried on every request, and nothing is cached. Missing and unreadable reports are
+left out, and so are pods that have just started.
 """
 
 import asyncio
@@ -27,16 +27,16 @@ from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
 SECONDS = 10.0
-"""For which a node is waited for."""
+"""The timeout, in seconds, for one kubelet's report."""
 PATH = "/stats/summary"
 SUMMARY_MAX = 8 << 20
-"""Bytes of a node's report; a pod takes some thousands."""
+"""The largest accepted report of a node in bytes; each pod takes a few thousand."""
 _UNREADABLE = (AttributeError, LookupError, TypeError, ValueError)
-"""What JSON of another shape raises."""
+"""The exceptions that a report with an unexpected shape causes."""
 
 
 class ResourceMetrics:
-    """`handle` implements `unstored.Handler`."""
+    """The `unstored.Handler` for NodeMetrics and PodMetrics."""
 
     def __init__(
         self, lists: ObjectLists, catalogue: Catalogue, nodes: NodeLogs, own: OwnUsage | None = None
@@ -84,7 +84,7 @@ class ResourceMetrics:
         return [entry.decode() for entry in page.entries], page.revision
 
     async def _request(self, nodes: list[Object]) -> dict[str, Object]:
-        """Each node's report, by node name."""
+        """Fetch the stats summaries of nodes concurrently, and return them by node name."""
         async with TaskSet("resource-metrics") as tasks:
             requested = [tasks.spawn(self._summary(node), name="ask") for node in nodes]
             answers = dict(
@@ -93,7 +93,7 @@ class ResourceMetrics:
         return {name: answer for name, answer in answers.items() if answer}
 
     async def _summary(self, node: Object) -> Object:
-        """Empty if the node cannot be reached."""
+        """Fetch a kubelet's stats summary; return an empty one if it cannot be reached."""
         try:
             async with (
                 asyncio.timeout(SECONDS),
@@ -119,7 +119,7 @@ def _node_metrics(nodes: list[Object], summaries: dict[str, Object]) -> Iterator
 
 
 def _pod_metrics(pods: list[Object], summaries: dict[str, Object]) -> Iterator[Object]:
-    """Of each pod, what its own node reports."""
+    """Yield the PodMetrics of each pod, from the summary of its own node."""
     by_node: dict[str, dict[str, Object]] = {}
     for node, summary in summaries.items():
         with contextlib.suppress(*_UNREADABLE):
@@ -149,6 +149,6 @@ def _metrics(kind: Kind, obj: Object, summary: Object, used: Object) -> Object:
 
 
 def _usage(used: Object) -> dict[str, str]:
-    """In the units of metrics-server."""
+    """Return CPU and memory usage in the units of metrics-server."""
     memory = -(-used["memory"]["workingSetBytes"] // 1024)
     return {"cpu": f"{used['cpu']['usageNanoCores']}n", "memory": f"{memory}Ki"}

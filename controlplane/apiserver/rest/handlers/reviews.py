@@ -1,4 +1,4 @@
-"""Reviews of the caller and of what users may do: answered with their status, never stored."""
+"""Serves the access reviews and SelfSubjectReview, which are evaluated but never stored."""
 
 from collections.abc import Mapping
 
@@ -14,9 +14,9 @@ from podling.kube.objects.meta import Object
 
 
 class Reviews:
-    """Implements `unstored.Answer` for each kind in `answers`.
+    """Provides an `unstored.Answer` for each review kind, in `answers`.
 
-    What users may do is answered as of now, whichever server has written it.
+    The results reflect the current permissions, even if another server has just changed them.
     """
 
     def __init__(self, access: AccessControl) -> None:

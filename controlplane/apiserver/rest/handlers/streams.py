@@ -1,7 +1,7 @@
-"""A pod's `/exec`, `/attach` and `/portforward`: connections that the node agent takes over.
+"""Serves a pod's `/exec`, `/attach` and `/portforward` by tunneling to its kubelet.
 
-The agent answers the client's upgrade, and this server passes bytes on. They are not parsed here,
-so every protocol serves that client and node have in common: WebSocket or SPDY.
+The kubelet responds to the client's upgrade, and this server relays the bytes without parsing them.
+So any protocol that both ends support works: WebSocket or SPDY.
 """
 
 import re
@@ -28,16 +28,16 @@ _PORT = re.compile(r"[0-9]{1,5}")
 
 
 class RestStreams:
-    """Implements SUBRESOURCES."""
+    """Implements the exec, attach and portforward subresources."""
 
     def __init__(self, registry: Registry, nodes: NodeStreams, node_resource: Resource) -> None:
-        """`node_resource`: where Nodes are found."""
+        """`node_resource` is the resource record of Nodes."""
         self._registry = registry
         self._nodes = nodes
         self._node_resource = node_resource
 
     async def open(self, request: ObjectRequest) -> ApiResponse:
-        """Raises ApiError if nothing can be connected to."""
+        """Admit the request and connect the client to the pod's kubelet. Raises ApiError."""
         http = request.http
         query = parse_qs(http.raw_query, keep_blank_values=True)
         fields = option_fields(request.route.subresource, query)
@@ -63,7 +63,7 @@ class RestStreams:
 
 
 def joined(upgrade: Upgrade) -> ApiResponse:
-    """The answer that connects a client with the backend that accepted its upgrade."""
+    """Return the 101 response that tunnels a client to the backend that accepted its upgrade."""
 
     async def tunnel(client: Connection) -> None:
         await http_upgrade.relay(client, upgrade.connection)
@@ -84,7 +84,7 @@ def option_fields(subresource: str, query: Mapping[str, list[str]]) -> Object:
 
 
 def node_target(subresource: str, pod: Object, query: Mapping[str, list[str]]) -> str:
-    """Path and query at the node agent. Raises errors.BadRequest."""
+    """Return the path and query of the request to the kubelet. Raises errors.BadRequest."""
     metadata = pod["metadata"]
     place = f"{quote(metadata['namespace'])}/{quote(metadata['name'])}"
     if subresource == "portforward":

@@ -1,6 +1,6 @@
-"""Subresources: parts of an object, and what is done to one.
+"""Dispatches requests for subresources, such as `status`, `scale`, `binding` and `eviction`.
 
-`RestSubresources` has a table of them; a new one is a row.
+`RestSubresources` has a table of handlers; a new subresource is one more row.
 """
 
 import copy
@@ -38,13 +38,13 @@ from podling.kube.patches import managed_fields
 from podling.kube.patches.granular import Schema
 
 PARTS = ("status", "ephemeralcontainers", "resize")
-"""Views of the object itself; the strategy says what a write through them changes."""
+"""The subresources whose body is the whole object; the strategy decides what a write changes."""
 
 Handler = Callable[[ObjectRequest], Awaitable[ApiResponse]]
 
 
 class RestSubresources:
-    """Every method raises ApiError or StorageError."""
+    """Handles subresource requests. Every method raises ApiError or StorageError."""
 
     def __init__(
         self,
@@ -61,7 +61,9 @@ class RestSubresources:
         self._objects = objects
         self._tokens = tokens
         self.proxy = proxy
-        """For requests of every form, which are not about objects."""
+        """The handler of `/proxy`, which is called directly because its bodies are not API
+        objects.
+        """
         whole = {"get": objects.get, "update": objects.update, "patch": objects.patch}
         self._handlers: Mapping[tuple[str, str], Handler] = {
             **{(part, verb): handler for part in PARTS for verb, handler in whole.items()},
@@ -113,7 +115,9 @@ class RestSubresources:
         return ApiResponse(200, shown, headers=warning_headers.encode(call.warnings))
 
     async def _applied_scale(self, request: ObjectRequest, call: Call) -> Change:
-        """Server-side apply of a Scale: of the one field of the object that it stands for."""
+        """Return the change for a server-side apply of a Scale, which owns only the replica
+        count.
+        """
         resource, now = request.stored, timestamps.format_time(call.now)
         type_name = _type_name(_part(request))
         check = partial(schema.check, type_name, keep_empty=True)
@@ -131,7 +135,7 @@ class RestSubresources:
         return change
 
     async def _changed_scale(self, request: ObjectRequest, call: Call) -> Change:
-        """What any other write of a Scale does to the object."""
+        """Return the change that a PUT or non-apply PATCH of a Scale makes to the scaled object."""
         scaling, wanted = request.stored.scaling, await self._scale_change(request, call)
 
         def change(old: Object) -> Object:
@@ -143,7 +147,7 @@ class RestSubresources:
         return change
 
     async def _scale_change(self, request: ObjectRequest, call: Call) -> Change:
-        """What the request does to a Scale."""
+        """Return the change that a PUT or PATCH makes to the Scale itself."""
         if request.route.verb == "update":
             body = orjson.dumps(await self._body(request, call))
             return lambda _: _loads(body)
@@ -166,7 +170,7 @@ class RestSubresources:
         return change
 
     async def _approve(self, request: ObjectRequest) -> ApiResponse:
-        """Decide about a CertificateSigningRequest; nothing else of it changes."""
+        """Approve or deny a CertificateSigningRequest; only its conditions change."""
         if request.route.verb == "patch":
             call = self._objects.call(request, "PatchOptions")
             read = self._objects.apply_change if request.applies else self._objects.patch_change
@@ -193,7 +197,9 @@ class RestSubresources:
         return await self._bind_pod(request, await self._body(request, call), call)
 
     async def create_binding(self, pods: Resource, request: ObjectRequest) -> ApiResponse:
-        """The resource `bindings`: like `pods/binding`, but only the body names the pod."""
+        """Handle a POST to `bindings`, which is like `pods/binding` with the pod named in the
+        body.
+        """
         call = self._objects.call(request, "CreateOptions")
         body = await self._objects.body(request, call)
         if not meta.name(body):
@@ -238,7 +244,7 @@ class RestSubresources:
         return json_response(issued, status=201, headers=warning_headers.encode(call.warnings))
 
     async def _finalize(self, request: ObjectRequest) -> ApiResponse:
-        """An update of a namespace in which `spec.finalizers` changes, too."""
+        """Handle a namespace's `/finalize`: an update that may change `spec.finalizers`."""
         call = self._objects.call(request, "UpdateOptions")
         obj = await self._objects.body(request, call)
         object_meta.check_identity(request.kind, obj, "", request.name)
@@ -258,7 +264,7 @@ class RestSubresources:
         return await self._objects.written(request, updated, call)
 
     async def _body(self, request: ObjectRequest, call: Call) -> Object:
-        """What was sent: an object of the subresource's own kind."""
+        """Decode and check the request body, which must be of the subresource's own kind."""
         subresource = _part(request)
         decoded = await self._objects.decoded(request, call)
         given = decoded.obj.get("kind") or subresource.kind
@@ -287,7 +293,7 @@ def _check_scale(request: ObjectRequest, given: Object) -> None:
 
 
 def _check_names(request: ObjectRequest, body: Object) -> None:
-    """The body of a subresource may name the object, and then must name this one."""
+    """Raise errors.BadRequest if the body's name or namespace differs from the URL's."""
     for what, given, expected in (
         ("name", meta.name(body), request.name),
         ("namespace", meta.namespace(body), request.namespace),

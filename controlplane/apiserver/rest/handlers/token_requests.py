@@ -1,4 +1,4 @@
-"""TokenRequests (`serviceaccounts/NAME/token`) and TokenReviews: tokens given out and looked at."""
+"""Serves TokenRequests (`serviceaccounts/NAME/token`) and TokenReviews."""
 
 from podling.controlplane.apiserver.admission.attributes import CREATE
 from podling.controlplane.apiserver.authentication.authenticators import Authenticators
@@ -18,12 +18,12 @@ from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object
 
 SECONDS, SECONDS_MIN, SECONDS_MAX = 3600, 600, 1 << 32
-"""How long a token is good: unless the request says, at least, and at most."""
+"""The default, shortest and longest lifetime of a token, in seconds."""
 _BOUND = {"Pod": kinds.POD, "Secret": kinds.SECRET, "Node": kinds.NODE}
 
 
 class TokenRequests:
-    """Raises ApiError or StorageError."""
+    """Issues service account tokens for TokenRequests. Raises ApiError or StorageError."""
 
     def __init__(
         self,
@@ -32,14 +32,14 @@ class TokenRequests:
         catalogue: Catalogue,
         tokens: ServiceAccountTokens | None,
     ) -> None:
-        """`tokens`: None where this server has no key to sign them with."""
+        """`tokens` is None if this server has no signing key."""
         self._registry = registry
         self._cached = cached
         self._catalogue = catalogue
         self._tokens = tokens
 
     async def create(self, request: ObjectRequest, body: Object, call: Call) -> Object:
-        """The request with its token."""
+        """Issue a token, and return the TokenRequest with it."""
         if self._tokens is None:
             text = "this server has no key to sign tokens with (--service-account-signing-key-file)"
             raise errors.ApiError(text, code=501, reason="NotImplemented")
@@ -77,7 +77,7 @@ class TokenRequests:
     async def _bound(
         self, account: Object, reference: Object | None
     ) -> tuple[Object | None, Object | None]:
-        """The object that the token is to end with; of a pod also its node, if it has one."""
+        """Return the object to bind the token to and, if that is a scheduled pod, its node."""
         if reference is None:
             return None, None
         kind = reference.get("kind") or ""
@@ -115,7 +115,7 @@ class TokenRequests:
 
 
 class TokenReviews:
-    """Implements `unstored.Answer` for TokenReview."""
+    """Provides the `unstored.Answer` that authenticates the token in a TokenReview."""
 
     def __init__(self, authenticators: Authenticators) -> None:
         self._authenticators = authenticators

@@ -1,6 +1,6 @@
-"""Kinds that have no objects: a request is answered by a handler of the kind's own.
+"""The handler types for kinds that store no objects, such as reviews and metrics.
 
-A kind with a handler is served and listed in discovery and OpenAPI; nothing else has to know it.
+A kind with a handler is served, and listed in discovery and OpenAPI, without further wiring.
 """
 
 from collections.abc import Awaitable, Callable

@@ -42,7 +42,7 @@ from podling.kube.objects.meta import Object
 
 MAX_ANNOTATIONS = 20
 MUTATED = ("*", "CONNECT", "CREATE", "UPDATE")
-"""Operations that have an object to change."""
+"""The operations that a mutating policy may match."""
 REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge")
 ACTIONS = ("Audit", "Deny", "Warn")
 PATCHES = {"JSONPatch": "jsonPatch", "ApplyConfiguration": "applyConfiguration"}
@@ -109,7 +109,7 @@ def _one_line(message: str, path: str) -> list[FieldError]:
 
 
 def _validate_expressions(spec: Object, path: str) -> list[FieldError]:
-    """What they may name depends on what the policy has: parameters, variables."""
+    """Validate a policy's CEL expressions, which may use its parameters and variables."""
     known = {
         "has_params": spec.get("paramKind") is not None,
         "has_variables": bool(spec.get("variables")),
@@ -186,7 +186,7 @@ class ValidatingAdmissionPolicyStrategy(_PolicyStrategy):
     )
 
     def validate(self, obj: Object) -> list[FieldError]:
-        """Annotations in the audit log begin with the policy's name."""
+        """Also validate the audit annotations, whose keys are prefixed with the policy's name."""
         errors, path = super().validate(obj), "spec.auditAnnotations"
         annotations = value_at(obj, path) or ()
         if len(annotations) > MAX_ANNOTATIONS:

@@ -22,9 +22,9 @@ def expression(
     has_params: bool = False,
     has_variables: bool = False,
 ) -> list[FieldError]:
-    """An expression about an admission request that evaluates to one of the types `results`.
+    """Validate that a CEL expression about an admission request has one of the types `results`.
 
-    Where the CEL library has no build, expressions are not checked before they are used.
+    On platforms without a build of the CEL library, expressions are not checked in advance.
     """
     known = dict(_VARIABLES)
     if has_params:
@@ -44,6 +44,6 @@ def expression(
 
 
 def syntax(written: str, path: str) -> list[FieldError]:
-    """An expression that makes objects, whose types are not known here."""
+    """Validate only the syntax of a CEL expression that builds objects of unknown types."""
     errors = expression(written, path, ("dyn",), has_params=True, has_variables=True)
     return [error for error in errors if "Syntax error" in error.message]

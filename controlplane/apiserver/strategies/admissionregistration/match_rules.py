@@ -1,4 +1,4 @@
-"""Which requests a webhook or an admission policy is about (admissionregistration.k8s.io/v1).
+"""Validation of the match rules and conditions of webhooks and admission policies.
 
 Source: kube-apiserver's `apis/admissionregistration/validation`, texts included.
 """
@@ -32,7 +32,7 @@ MAX_CONDITIONS = 64
 
 
 def _alone(field: str, called: str) -> Rule:
-    """A wildcard leaves nothing to add."""
+    """Return a rule that `*` must be the only entry of a list that contains it."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         found = obj.get(field) or ()
@@ -81,7 +81,7 @@ RULE = (
     _validate_resources,
     maybe_one_of("scope", *SCOPES),
 )
-"""For a RuleWithOperations."""
+"""The validation rules for a RuleWithOperations."""
 
 _NAMED_RULE = (
     *RULE,
@@ -99,7 +99,7 @@ MATCH_RESOURCES = (
 
 
 def default_matching(part: Object) -> None:
-    """What webhooks and policies have in common: everything matches, in any version."""
+    """Default the matching fields of a webhook or policy: all objects, in any version."""
     fill(part, "matchPolicy", "Equivalent")
     section(part, "namespaceSelector")
     section(part, "objectSelector")
@@ -109,7 +109,7 @@ def default_matching(part: Object) -> None:
 
 
 def match_conditions(*, has_params: bool = False) -> Rule:
-    """Expressions that have to be true for the webhook or policy to be called at all."""
+    """Return the rule for `matchConditions`, the CEL expressions that filter requests."""
 
     def condition(written: str, path: str) -> list[FieldError]:
         return expression(written, path, ("bool",), has_params=has_params)
@@ -127,7 +127,7 @@ def named() -> tuple[Rule, Rule]:
 
 
 def written(field: str, check_expression: Check, detail: str = "") -> tuple[Rule, Rule]:
-    """An expression that is more than blanks."""
+    """Return the rules that a field holds a non-blank expression that passes `check_expression`."""
 
     def is_there(obj: Object, path: str) -> list[FieldError]:
         is_blank = not (obj.get(field) or "").strip()

@@ -34,7 +34,7 @@ REVIEW_VERSIONS = ("v1", "v1beta1")
 SIDE_EFFECTS = ("None", "NoneOnDryRun")
 STATIC_SUFFIX = ".static.k8s.io"
 FORM = "; desired format: https://host[/path]"
-"""Of a URL."""
+"""The suffix of error messages about a webhook's URL."""
 
 _NEVER_CALLED = {
     "authentication.k8s.io": ("selfsubjectreviews", "tokenreviews"),
@@ -43,11 +43,11 @@ _NEVER_CALLED = {
         "subjectaccessreviews",
     ),
 }  # fmt: skip
-"""API group -> resources that webhooks have no say in: the cluster could lock itself out."""
+"""The resources, by API group, that webhooks never see, so the cluster cannot lock itself out."""
 
 
 def static_name_errors(name: str) -> list[str]:
-    """Names of what is configured by files, not through the API."""
+    """Reject names with the suffix that is reserved for configurations loaded from files."""
     if not name.endswith(STATIC_SUFFIX):
         return []
     return [
@@ -66,7 +66,7 @@ def _hook_name(name: str, path: str) -> list[FieldError]:
 
 
 def webhook_url(url: str, path: str) -> list[FieldError]:
-    """`https://host/path`, and nothing more."""
+    """Validate that a webhook URL has the form `https://host[/path]`, and nothing more."""
     try:
         parts = urlsplit(url)
     except ValueError as error:
@@ -97,7 +97,7 @@ def _service_path(url: str, path: str) -> list[FieldError]:
 
 
 def service_port(port: int, path: str) -> list[FieldError]:
-    """Where a Service is reached by the API server."""
+    """Validate the port of a Service that the API server calls."""
     texts = names.port_number_errors(port)
     return [FieldError.invalid(path, port, f"port is not valid: {error}") for error in texts]
 
@@ -189,7 +189,7 @@ class _WebhookStrategy(DeclaredStrategy):
 
 
 class ValidatingWebhookConfigurationStrategy(_WebhookStrategy):
-    """Satisfies `Strategy`."""
+    """The strategy for ValidatingWebhookConfigurations, with only the common webhook rules."""
 
 
 class MutatingWebhookConfigurationStrategy(_WebhookStrategy):

@@ -1,1 +1,1 @@
-"""What extends the API: custom resources, aggregated servers, storage version migrations."""
+"""Strategies for API extensions: custom resources, APIServices, storage version migrations."""

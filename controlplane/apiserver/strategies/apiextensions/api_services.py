@@ -46,7 +46,7 @@ def _validate_group(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_server(spec: Object, path: str) -> list[FieldError]:
-    """Where the API is served, and whether that can be trusted."""
+    """Validate an APIService's `service`, `caBundle` and `insecureSkipTLSVerify`."""
     bundle, insecure = spec.get("caBundle"), spec.get("insecureSkipTLSVerify")
     if spec.get("service") is not None:
         errors = check(_SERVICE, spec["service"], f"{path}.service")
@@ -90,7 +90,7 @@ class APIServiceStrategy(DeclaredStrategy):
             fill(service, "port", 443)
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        """What this server serves itself is there."""
+        """Mark a local APIService, which this server serves itself, as Available."""
         super().prepare_create(obj, context)
         if value_at(obj, "spec.service") is None:
             message = "Local APIServices are always available"

@@ -15,7 +15,7 @@ from podling.kube.objects.meta import Object
 
 
 class CustomResourceDefinitionStrategy(GenericStrategy):
-    """The definition itself; what becomes of it is up to `custom_resources`."""
+    """The strategy for CRD objects. Serving their kinds is the job of `custom_resources`."""
 
     def __init__(self, kind: Kind) -> None:
         super().__init__(kind, has_status=True)
@@ -46,7 +46,9 @@ class CustomResourceDefinitionStrategy(GenericStrategy):
         ]
 
     def prepare_delete(self, obj: Object, context: WriteContext) -> None:
-        """It stays until all of its objects are gone, and takes no new ones."""
+        """Add the finalizer and Terminating condition, so the CRD stays until its objects are
+        gone.
+        """
         finalizers = meta.finalizers(obj)
         if establishment.FINALIZER not in finalizers:
             obj["metadata"]["finalizers"] = [*finalizers, establishment.FINALIZER]

@@ -19,12 +19,12 @@ from podling.kube.objects.meta import Object
 
 
 class CustomResourceStrategy(BaseStrategy):
-    """One version of a custom kind."""
+    """The strategy for one version of a custom resource."""
 
     allow_unconditional_update = False
     has_generation = True
     tolerates_stored_errors = False
-    """Its validation ratchets by upstream's rules: `self > oldSelf` must fail without a change."""
+    """Custom resources ratchet by upstream's rules: `self > oldSelf` must fail without a change."""
 
     def __init__(self, kind: Kind, schema: VersionSchema, parts: Mapping[str, Any]) -> None:
         """`parts` are the version's `subresources`."""
@@ -45,7 +45,9 @@ class CustomResourceStrategy(BaseStrategy):
                 self.default(obj)  # as every reader will see it
 
     def generation_of(self, obj: Object) -> Any:
-        """Everything but the metadata; the status is as it was where it has a path of its own."""
+        """Return everything but the metadata. With a status subresource, the status is unchanged
+        here.
+        """
         return {name: value for name, value in obj.items() if name != "metadata"}
 
     def validate(self, obj: Object) -> list[FieldError]:
@@ -55,7 +57,7 @@ class CustomResourceStrategy(BaseStrategy):
         return new_errors(super().validate, new, old) + self._violations(new, old)
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
-        """Of all that was sent, only the status counts."""
+        """Keep only the status from the request, and everything else from the stored object."""
         sent = dict(new)
         new.clear()
         new.update(old)

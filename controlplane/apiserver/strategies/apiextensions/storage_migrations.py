@@ -26,7 +26,7 @@ class StorageVersionMigrationStrategy(DeclaredStrategy):
     status_rules = (conditions("conditions"),)
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        """A migration ends once, and is about the state that it began with."""
+        """Check that a migration ends only once, and that its `resourceVersion` does not change."""
         errors, path = super().validate_status(new, old), "status.resourceVersion"
         before, after = value_at(old, path), value_at(new, path)
         if before and before != after:

@@ -1,4 +1,4 @@
-"""DaemonSet."""
+"""Defaults and validation of DaemonSets."""
 
 from typing import ClassVar
 

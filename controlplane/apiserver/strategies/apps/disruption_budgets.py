@@ -1,4 +1,4 @@
-"""PodDisruptionBudget."""
+"""Validation of PodDisruptionBudgets."""
 
 from typing import ClassVar
 

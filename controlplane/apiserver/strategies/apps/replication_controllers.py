@@ -1,4 +1,4 @@
-"""ReplicationController: a ReplicaSet of the first days, whose selector is a map of labels."""
+"""Defaults and validation of ReplicationControllers, whose selector is a map of labels."""
 
 from typing import ClassVar
 

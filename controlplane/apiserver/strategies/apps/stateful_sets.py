@@ -1,4 +1,4 @@
-"""StatefulSet."""
+"""Defaults and validation of StatefulSets."""
 
 from typing import ClassVar
 
@@ -63,7 +63,7 @@ class StatefulSetStrategy(WorkloadStrategy):
     )
 
     def name_errors(self, name: str) -> list[str]:
-        """The pods' hostnames begin with it."""
+        """Require a DNS label, because the name is a prefix of the pods' hostnames."""
         return names.dns_label_errors(name)
 
     def default(self, obj: Object) -> None:
@@ -91,7 +91,9 @@ class StatefulSetStrategy(WorkloadStrategy):
         return errors + _validate_update(spec.get("updateStrategy") or {}, "spec.updateStrategy")
 
     def validate_template(self, spec: Object) -> list[FieldError]:
-        """The template may mount the claims; the pods' hostnames are the controller's to set."""
+        """Validate the pod template, with the claim templates as volumes and without hostname
+        fields.
+        """
         template = spec.get("template") or {}
         pod = {**(template.get("spec") or {})}
         pod.pop("hostname", None)
@@ -107,7 +109,7 @@ class StatefulSetStrategy(WorkloadStrategy):
 
 
 def _default_claim(claim: Object) -> None:
-    """As a PersistentVolumeClaim of its own, which each of these becomes."""
+    """Default a volume claim template like the PersistentVolumeClaims that are made from it."""
     claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
     claim.setdefault("spec", {}).setdefault("volumeMode", "Filesystem")
     claim.setdefault("status", {}).setdefault("phase", "Pending")

@@ -1,4 +1,4 @@
-"""What other objects are made from or go back to: PodTemplate and ControllerRevision."""
+"""Defaults and validation of PodTemplates and ControllerRevisions."""
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_template

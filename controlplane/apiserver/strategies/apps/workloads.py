@@ -1,4 +1,4 @@
-"""What keeps pods running: Deployment and ReplicaSet, and what its siblings have in common."""
+"""Defaults and validation of Deployments and ReplicaSets, and rules shared by all workloads."""
 
 from collections.abc import Sequence
 from typing import Any, ClassVar
@@ -27,13 +27,15 @@ _NO_MATCH = "`selector` does not match template `labels`"
 
 
 class WorkloadStrategy(DeclaredStrategy):
-    """Keeps pods made from a template running."""
+    """The base strategy for kinds that keep pods from a template running."""
 
     has_status = True
     has_generation = True
     immutable: ClassVar[Sequence[str]] = ("spec.selector",)
     selector_of: ClassVar[str] = "deployment"
-    """What an empty selector is said to be invalid for: upstream has no name for ReplicaSets."""
+    """The kind named in the error for an empty selector; upstream says "deployment" for ReplicaSets
+    too.
+    """
 
     def default(self, obj: Object) -> None:
         super().default(obj)
@@ -62,7 +64,7 @@ class WorkloadStrategy(DeclaredStrategy):
 
 
 def template_warnings(obj: Object) -> list[str]:
-    """Of what makes pods from `spec.template`, called after itself."""
+    """Return warnings about a workload's pod template, and its name, which its pods inherit."""
     template = value_at(obj, "spec.template") or {}
     return [*pod_name_warnings(meta.name(obj)), *pod_template_warnings(template, "spec.template")]
 
@@ -116,7 +118,7 @@ class DeploymentStrategy(WorkloadStrategy):
                     rolling[field] = "25%"
 
     def generation_of(self, obj: Object) -> Any:
-        """Annotations too: they are copied to the ReplicaSets."""
+        """Include the annotations, because they are copied to the ReplicaSets."""
         return obj.get("spec"), meta.annotations(obj)
 
     def validate(self, obj: Object) -> list[FieldError]:
@@ -141,7 +143,7 @@ def _validate_selector(spec: Object, selector_of: str) -> list[FieldError]:
 
 
 def validate_selected(spec: Object, selector: Object) -> list[FieldError]:
-    """A workload's pods are among those that its selector finds."""
+    """Check that a workload's selector matches the labels of its pod template."""
     labels = dict(meta.labels(spec.get("template") or {}))
     if values_validation.selects(selector, labels):
         return []
@@ -149,7 +151,7 @@ def validate_selected(spec: Object, selector: Object) -> list[FieldError]:
 
 
 def validate_running_template(spec: Object, kind: str) -> list[FieldError]:
-    """The template of pods that run until they are deleted."""
+    """Validate a template for pods that run until deleted, so `restartPolicy` must be Always."""
     path, template = "spec.template", spec.get("template") or {}
     errors = validate_pod_template(template, path)
     pod = template.get("spec") or {}

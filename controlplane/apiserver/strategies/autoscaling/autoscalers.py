@@ -36,7 +36,7 @@ _BEHAVIOR: dict[str, Object] = {
     "scaleDown": {"selectPolicy": "Max", "policies": [_ALL]},
 }  # fmt: skip
 MAX_PERIOD, MAX_WINDOW = 1800, 3600
-"""Seconds."""
+"""The longest scaling policy period and stabilization window, in seconds."""
 
 
 class HorizontalPodAutoscalerStrategy(DeclaredStrategy):

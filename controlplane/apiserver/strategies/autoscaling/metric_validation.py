@@ -39,7 +39,7 @@ _EITHER = {
     "resource": ("averageUtilization", "averageValue"),
     "containerResource": ("averageUtilization", "averageValue"),
 }
-"""Which values a target may have, of which it needs one."""
+"""The target fields that each metric source allows; one of them is required."""
 _NOT_BOTH = {
     "external": ("value", "may not set both a target value for metric and a per-pod target"),
     "resource": ("averageValue", "may not set both a target raw value and a target utilization"),
@@ -48,7 +48,7 @@ _NOT_BOTH["containerResource"] = _NOT_BOTH["resource"]
 
 
 def validate_reference(target: Object, path: str, *, allow_core: bool) -> list[FieldError]:
-    """A CrossVersionObjectReference; `allow_core`: to a kind without group, too."""
+    """Validate a CrossVersionObjectReference; `allow_core` permits a kind without an API group."""
     errors = []
     for field in ("kind", "name"):
         errors += required(field)(target, path)

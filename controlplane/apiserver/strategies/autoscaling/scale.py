@@ -1,4 +1,4 @@
-"""The `/scale` of workloads and of custom resources: an autoscaling/v1 Scale and back."""
+"""Converts between workloads or custom resources and their autoscaling/v1 Scale."""
 
 from collections.abc import Mapping
 from typing import Protocol
@@ -15,17 +15,17 @@ _METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 
 
 class Scaling(Protocol):
-    """Where a kind keeps its count of replicas."""
+    """Reads and writes the replica count of a kind, for its `/scale` subresource."""
 
     def scale_of(self, obj: Object) -> Object:
-        """The Scale that shows an object."""
+        """Return the Scale of an object."""
 
     def set_replicas(self, obj: Object, replicas: int) -> Object:
         """A copy of the object with this number of replicas."""
 
 
 class BuiltInScaling:
-    """`spec.replicas`, as in Deployments."""
+    """The `Scaling` of built-in workloads, which use `spec.replicas`."""
 
     def scale_of(self, obj: Object) -> Object:
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
@@ -48,14 +48,16 @@ class BuiltInScaling:
 
 
 class CustomScaling:
-    """Where the definition says."""
+    """The `Scaling` of a custom resource, which uses the field paths in its CRD."""
 
     def __init__(self, paths: Mapping[str, str]) -> None:
         """`paths` are the version's `subresources.scale`."""
         self._paths = paths
 
     def scale_of(self, obj: Object) -> Object:
-        """Raises errors.InternalError if there is something else, as upstream does."""
+        """Return the Scale. Raises errors.InternalError, as upstream, if a field has a wrong
+        type.
+        """
         try:
             return subresources.scale_of(obj, self._paths)
         except subresources.ScaleError as error:
@@ -69,7 +71,7 @@ class CustomScaling:
 
 
 def configuration(kind: Kind, scale: Object, scaling: Scaling) -> Object:
-    """What applying a Scale applies to the object of `kind`: its count, if the Scale has one."""
+    """Turn an applied Scale into an apply configuration for `kind` that has only the replicas."""
     preconditions = {
         name: value
         for name, value in meta.metadata(scale).items()
@@ -81,7 +83,7 @@ def configuration(kind: Kind, scale: Object, scaling: Scaling) -> Object:
 
 
 def apply_scale(obj: Object, scale: Object, scaling: Scaling) -> Object:
-    """A copy of the object with the Scale's count, and the preconditions that it has."""
+    """Return a copy of the object with the Scale's replicas, UID and resourceVersion."""
     replicas = (scale.get("spec") or {}).get("replicas") or 0
     new = scaling.set_replicas(obj, replicas)
     new["metadata"] = dict(meta.metadata(obj))
@@ -92,7 +94,7 @@ def apply_scale(obj: Object, scale: Object, scaling: Scaling) -> Object:
 
 
 def validate_scale(scale: Object) -> list[FieldError]:
-    """What is wrong with a Scale that a client sends."""
+    """Validate a Scale that a client sent."""
     replicas = (scale.get("spec") or {}).get("replicas") or 0
     if replicas < 0:
         return [FieldError.invalid("spec.replicas", replicas, NOT_NEGATIVE)]

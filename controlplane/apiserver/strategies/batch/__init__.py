@@ -1,1 +1,1 @@
-"""Job and CronJob."""
+"""Strategies for Jobs and CronJobs."""

@@ -1,4 +1,4 @@
-"""CronJob."""
+"""Defaults and validation of CronJobs."""
 
 import re
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
@@ -18,7 +18,7 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_defaults import default_pod_template
 
 NAME_MAX = 52
-"""A job is called after its CronJob and the minute: 11 characters more."""
+"""The longest CronJob name; the name of each Job adds 11 characters for its scheduled time."""
 _ZONE_PART = re.compile(r"(?!-)(?!\.{1,2}$)[A-Za-z._0-9+-]{1,14}")
 
 
@@ -42,7 +42,9 @@ class CronJobStrategy(DeclaredStrategy):
     )  # fmt: skip
 
     def default(self, obj: Object) -> None:
-        """The jobs get their own defaults when they are created."""
+        """Default the CronJob and its pod template. Other Job defaults apply when a Job is
+        created.
+        """
         super().default(obj)
         template = section(obj["spec"], "jobTemplate")
         section(template, "metadata")

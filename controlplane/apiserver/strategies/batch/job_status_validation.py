@@ -1,7 +1,7 @@
-"""What a controller may write to a Job's status: only what clients can rely on.
+"""Validation of a Job's status, which guarantees the invariants that clients rely on.
 
-What is wrong with the old status already does not hinder a write that leaves it as it is. Source:
-kube-apiserver's `validateJobStatus` and `ValidateJobStatusUpdate`, texts included.
+An error in the old status does not block a write that leaves it unchanged. Source: kube-apiserver's
+`validateJobStatus` and `ValidateJobStatusUpdate`, including their texts.
 """
 
 from podling.controlplane.apiserver.strategies.validation.rules import (
@@ -25,7 +25,7 @@ _EXCLUSIVE = (
     (SUCCESS_CRITERIA_MET, FAILURE_TARGET),
 )
 _ANNOUNCED = ((FAILED, FAILURE_TARGET), (COMPLETE, SUCCESS_CRITERIA_MET))
-"""How a job ends -> what its status says before, and on."""
+"""Each terminal Job condition, with the interim condition that must accompany it."""
 
 
 def validate_job_status(new: Object, old: Object) -> list[FieldError]:
@@ -144,7 +144,7 @@ def _index_errors(spec: Object, status: Object) -> list[FieldError]:
 
 
 def _change_errors(new: Object, old: Object) -> list[FieldError]:
-    """What is over is over, and what was counted stays counted."""
+    """Reject changes that undo a terminal condition or decrease a counter."""
     status, before, spec = new.get("status") or {}, old.get("status") or {}, new.get("spec") or {}
     lost = _true_conditions(old) - _true_conditions(new)
     errors = [

@@ -25,7 +25,7 @@ OPERATORS = ("In", "NotIn")
 STATUSES = ("False", "True", "Unknown")
 
 MANY = 100_000
-"""Completions above which failures are counted with less room; also the most pods at a time."""
+"""The completions above which the limits on failures are stricter; also the most parallelism."""
 _FEW = 10_000
 _MAX_RULES, _MAX_PATTERNS, _MAX_EXIT_CODES = 20, 20, 255
 _MAX_MANAGER, _MAX_INDEXES = 63, 64 * 1024
@@ -42,7 +42,7 @@ _RULES = (
 
 
 def validate_job_spec(spec: Object, path: str) -> list[FieldError]:
-    """All but the selector, which only a Job has."""
+    """Validate a JobSpec except for its selector, which a CronJob's template does not have."""
     errors = rules.check(_RULES, spec, path)
     if spec.get("maxFailedIndexes") is not None and spec.get("backoffLimitPerIndex") is None:
         text = "when maxFailedIndexes is specified"
@@ -59,7 +59,7 @@ def validate_job_spec(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_manager(manager: str | None, path: str) -> list[FieldError]:
-    """A controller's name, such as `example.com/queue`."""
+    """Validate `managedBy`, a controller's name such as `example.com/queue`."""
     if manager is None:
         return []
     domain, slash, rest = manager.partition("/")

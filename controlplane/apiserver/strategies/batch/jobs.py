@@ -1,4 +1,4 @@
-"""Job."""
+"""Defaults, preparation and validation of Jobs."""
 
 import copy
 
@@ -25,7 +25,7 @@ CONTROLLER_UID, JOB_NAME = "batch.kubernetes.io/controller-uid", "batch.kubernet
 _UID_LABELS = ("controller-uid", CONTROLLER_UID)
 _NAME_LABELS = ("job-name", JOB_NAME)
 _SCHEDULING = ("nodeSelector", "tolerations", "schedulingGates")
-"""What of a suspended job's pods may still change, besides resources and node affinity."""
+"""The pod fields that a suspended Job may change, besides resources and node affinity."""
 
 
 class JobStrategy(DeclaredStrategy):
@@ -92,7 +92,9 @@ class JobStrategy(DeclaredStrategy):
 
 
 def default_job_spec(spec: Object) -> None:
-    """What a job gets besides the defaults of its template; a CronJob's template gets it later."""
+    """Apply the defaults of a JobSpec. A CronJob's template gets them only when it becomes a
+    Job.
+    """
     if spec.get("parallelism") is None and spec.get("completions") is None:
         spec["completions"] = 1
     fill(spec, "parallelism", 1)
@@ -126,7 +128,7 @@ def job_spec_warnings(spec: Object, path: str) -> list[str]:
 
 
 def _select_own_pods(job: Object) -> None:
-    """Labels that no other job's pods have; what the author has put there is validated."""
+    """Generate the labels and selector that are unique to this Job, keeping the author's values."""
     labels = section(section(job["spec"]["template"], "metadata"), "labels")
     for own, value in ((_NAME_LABELS, meta.name(job)), (_UID_LABELS, meta.uid(job))):
         for label in own:
@@ -158,7 +160,7 @@ def _validate_generated(job: Object) -> list[FieldError]:
 
 
 def _validate_hostnames(job: Object, spec: Object) -> list[FieldError]:
-    """The index of a pod is a part of its hostname."""
+    """Check that an Indexed Job's name plus its highest index is a valid hostname."""
     completions = spec.get("completions") or 0
     if spec.get("completionMode") != INDEXED or completions <= 0:
         return []
@@ -170,7 +172,9 @@ def _validate_hostnames(job: Object, spec: Object) -> list[FieldError]:
 
 
 def _validate_completions(new: Object, old: Object) -> list[FieldError]:
-    """An Indexed Job grows and shrinks if its parallelism does so too."""
+    """Allow `completions` to change only in an Indexed Job, and only together with
+    `parallelism`.
+    """
     if new.get("completionMode") != INDEXED:
         return rules.immutable(new, old, ["completions"], "spec")
     completions = new.get("completions")
@@ -181,7 +185,7 @@ def _validate_completions(new: Object, old: Object) -> list[FieldError]:
 
 
 def _validate_template(new: Object, old: Object) -> list[FieldError]:
-    """The template is fixed, but for what decides where a suspended job's pods will run."""
+    """Check that the pod template is unchanged, except for a suspended Job's scheduling fields."""
     template, before = new["spec"].get("template") or {}, old["spec"].get("template") or {}
     if _can_be_rearranged(old):
         before = _with_new_directives(before, template)
@@ -198,7 +202,7 @@ def _can_be_rearranged(job: Object) -> bool:
 
 
 def _with_new_directives(template: Object, new: Object) -> Object:
-    """A copy of the old template, with all of the new one that may differ."""
+    """Return a copy of the old pod template with the mutable fields taken from the new one."""
     result, pod = copy.deepcopy(template), new.get("spec") or {}
     result["metadata"] = new.get("metadata")
     spec = section(result, "spec")

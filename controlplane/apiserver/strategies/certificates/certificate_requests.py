@@ -1,7 +1,7 @@
-"""CertificateSigningRequest (API group certificates.k8s.io/v1).
+"""Preparation and validation of CertificateSigningRequests (certificates.k8s.io/v1).
 
-Who approves writes `/approval`, who signs writes `/status`; nothing else changes one. Source:
-kube-apiserver's `apis/certificates/validation` and `registry/certificates`, texts included.
+Approvers write `/approval` and signers write `/status`; nothing else changes a request. Source:
+kube-apiserver's `apis/certificates/validation` and `registry/certificates`, including their texts.
 """
 
 import base64
@@ -55,7 +55,7 @@ DAY = 24 * 3600
 
 
 def parse_request(request: str) -> x509.CertificateSigningRequest:
-    """What `spec.request` holds. Raises ValueError for anything but a signed request."""
+    """Parse `spec.request`. Raises ValueError unless it is a signed certificate request."""
     try:
         pem = base64.b64decode(request)
     except binascii.Error as error:
@@ -78,7 +78,7 @@ def _validate_request(request: str, path: str) -> list[FieldError]:
 
 
 def _validate_status_word(condition: Object, path: str) -> list[FieldError]:
-    """What is decided is not taken back: such a condition is true."""
+    """Validate a condition's status, which must be True for the final condition types."""
     choices = ("True",) if condition.get("type") in FINAL else ("False", "True", "Unknown")
     return one_of("status", *choices)(condition, path)
 
@@ -105,7 +105,7 @@ def _of_type(request: Object, type_: str) -> list[Any]:
 
 
 def _validate_decided(new: Object, old: Object, *, may_decide: bool) -> list[FieldError]:
-    """No decision goes, and only `/approval` brings or changes one."""
+    """Check that no final condition is removed, and that only `/approval` approves or denies."""
     errors = []
     for type_ in FINAL:
         before, after = _of_type(old, type_), _of_type(new, type_)
@@ -147,7 +147,7 @@ def _certificate_error(pem: str) -> str:
 
 
 def _note_times(new: Object, old: Object, now: float) -> None:
-    """When each condition was written, and when it last changed."""
+    """Fill in `lastUpdateTime` and `lastTransitionTime` of the conditions."""
     written = timestamps.format_time(now)
     for condition in value_at(new, CONDITIONS) or ():
         condition["lastUpdateTime"] = condition.get("lastUpdateTime") or written
@@ -159,10 +159,7 @@ def _note_times(new: Object, old: Object, now: float) -> None:
 
 
 def approve(new: Object, old: Object, now: float) -> list[FieldError]:
-    """Make `new` what a write to `/approval` makes of `old`: other conditions, nothing else.
-
-    Returns what is wrong with them.
-    """
+    """Prepare a write to `/approval`, which changes only the conditions, and return its errors."""
     _note_times(new, old, now)
     given = value_at(new, CONDITIONS)
     restore(new, old, "spec")
@@ -199,7 +196,7 @@ class CertificateSigningRequestStrategy(DeclaredStrategy):
         return names.path_segment_errors(name)
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        """The server sets the requesting user."""
+        """Record the requesting user in the spec."""
         super().prepare_create(obj, context)
         spec, user = section(obj, "spec"), context.user
         requester = {
@@ -218,7 +215,7 @@ class CertificateSigningRequestStrategy(DeclaredStrategy):
         restore(new, old, "spec")
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
-        """A signer that sends the decisions back may have spoiled their times; they stay."""
+        """Keep the stored approval conditions, whose timestamps a signer may have altered."""
         super().prepare_status(new, old, context)
         listed = value_at(new, CONDITIONS) or []
         for type_ in DECISIONS:

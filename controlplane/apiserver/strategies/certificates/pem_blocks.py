@@ -1,4 +1,4 @@
-"""PEM texts as Go reads them: what stands between the blocks is ignored."""
+"""Parses PEM as Go does, ignoring any text between the blocks."""
 
 import base64
 import binascii
@@ -21,10 +21,10 @@ _BLOCK = re.compile(
 @dataclass(frozen=True, slots=True)
 class PemBlock:
     label: str
-    """`CERTIFICATE`, for example."""
+    """The block's type, such as `CERTIFICATE`."""
     has_headers: bool
     content: bytes
-    """DER, where the block is well made."""
+    """The decoded content, normally DER."""
 
 
 def parse(text: str) -> Iterator[PemBlock]:
@@ -38,7 +38,7 @@ def parse(text: str) -> Iterator[PemBlock]:
 
 
 def certificate(block: PemBlock) -> x509.Certificate | None:
-    """What the block holds, if that is a certificate."""
+    """Parse a block as a certificate; return None if it is not one."""
     try:
         return x509.load_der_x509_certificate(block.content)
     except ValueError:

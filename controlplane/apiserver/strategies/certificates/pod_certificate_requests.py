@@ -1,4 +1,4 @@
-"""PodCertificateRequest (API group certificates.k8s.io/v1): a kubelet's, for a pod of its own."""
+"""Validation of PodCertificateRequests (certificates.k8s.io/v1), which kubelets make for pods."""
 
 import base64
 from datetime import UTC, datetime, timedelta
@@ -34,9 +34,9 @@ OUTCOMES = ("Issued", "Denied", "Failed")
 MAX_KEY_BYTES = 10 * 1024
 MAX_CHAIN_BYTES = 100 * 1024
 DAY = 24 * 60 * 60
-"""Seconds."""
+"""One day in seconds."""
 MARGIN = timedelta(minutes=10)
-"""Between the ends of a certificate's life and its renewal."""
+"""The least distance between a certificate's refresh time and either end of its validity."""
 
 _NO_KEY_TYPE = "unknown public key type; supported types are Ed25519, ECDSA, and RSA"
 _subdomain = text(names.dns_subdomain_errors)
@@ -75,7 +75,7 @@ def _key_error(key: PublicKeyTypes) -> str:
 
 
 def _proves(key: PublicKeyTypes, signature: bytes, message: bytes) -> bool:
-    """Whether the owner of the key has signed the message."""
+    """Return whether `signature` is a valid signature of the message by this key."""
     try:
         if isinstance(key, ed25519.Ed25519PublicKey):
             key.verify(signature, message)
@@ -146,13 +146,13 @@ def _validate_outcome(status: Object, path: str) -> list[FieldError]:
 
 
 def _outcome(request: Object) -> str:
-    """Issued, Denied or Failed; empty while the request waits."""
+    """Return the request's outcome (Issued, Denied or Failed), or "" while it is pending."""
     found = value_at(request, "status.conditions") or ()
     return next((each["type"] for each in found if each.get("type") in OUTCOMES), "")
 
 
 def _validate_issued(new: Object) -> list[FieldError]:
-    """The certificate matches the request, and the times match the certificate."""
+    """Check that an issued certificate matches the request, and the status times match it."""
     status, spec = new["status"], new["spec"]
     chain, path = status.get("certificateChain") or "", "status.certificateChain"
     if len(chain) > MAX_CHAIN_BYTES:
@@ -234,7 +234,7 @@ class PodCertificateRequestStrategy(DeclaredStrategy):
     status_rules = (_validate_outcome, conditions("conditions"))
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        """A request is answered once."""
+        """Validate the status, which is immutable once the request is issued, denied or failed."""
         errors = super().validate_status(new, old)
         after, before = new.get("status") or {}, old.get("status") or {}
         if errors:

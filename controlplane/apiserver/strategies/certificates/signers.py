@@ -1,4 +1,4 @@
-"""Names of those who sign certificates, such as `kubernetes.io/kubelet-serving`."""
+"""Validation of certificate signer names, such as `kubernetes.io/kubelet-serving`."""
 
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
@@ -9,7 +9,7 @@ SHORTEST = HOUR
 
 
 def signer_name(name: str, path: str) -> list[FieldError]:
-    """A domain of at least two parts, a slash and a path."""
+    """Validate a signer name: a domain of at least two labels, a slash and a path."""
     if not name:
         return [FieldError.required(path)]
     if name.count("/") != 1:

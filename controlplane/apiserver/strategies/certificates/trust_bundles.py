@@ -16,7 +16,7 @@ HIDDEN = "<value omitted>"
 
 
 def _validate_name(obj: Object, path: str) -> list[FieldError]:
-    """The bundles of a signer are named after it."""
+    """Check that a bundle's name is prefixed with its signer name, if it has a signer."""
     name, signer = meta.name(obj), value_at(obj, "spec.signerName")
     prefix = f"{signer.replace('/', ':')}:" if signer else ""
     if not signer and ":" in name:
@@ -29,7 +29,7 @@ def _validate_name(obj: Object, path: str) -> list[FieldError]:
 
 
 def _anchor_error(index: int, block: pem_blocks.PemBlock) -> str:
-    """What is wrong with one of the certificates."""
+    """Return the error in one trust anchor of a bundle, or ""."""
     if block.label != pem_blocks.CERTIFICATE:
         return f"entry {index} has bad block type: {block.label}"
     if block.has_headers:
@@ -72,5 +72,7 @@ class ClusterTrustBundleStrategy(DeclaredStrategy):
     rules = (_validate_name, value("spec.signerName", signer_name), _validate_bundle)
 
     def name_errors(self, name: str) -> list[str]:
-        """`_validate_name` needs to know the signer."""
+        """Check only that the name is a path segment; `_validate_name` checks it against the
+        signer.
+        """
         return names.path_segment_errors(name)

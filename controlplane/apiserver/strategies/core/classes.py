@@ -29,7 +29,7 @@ class PriorityClassStrategy(DeclaredStrategy):
     rules = (maybe_one_of("preemptionPolicy", "PreemptLowerPriority", "Never"),)
 
     def generation_of(self, obj: Object) -> Any:
-        """Nothing: it stays 1."""
+        """Return nothing, so that the generation stays 1."""
 
     def validate(self, obj: Object) -> list[FieldError]:
         errors, name, value = super().validate(obj), meta.name(obj), obj.get("value") or 0

@@ -1,4 +1,4 @@
-"""Namespace, Node and Lease."""
+"""Defaults and validation of Namespaces, Nodes and Leases."""
 
 import re
 
@@ -37,7 +37,9 @@ class NamespaceStrategy(BaseStrategy):
         return names.dns_label_errors(name)
 
     def default(self, obj: Object) -> None:
-        """Selectors trust the label with the name, so a client's value is overwritten."""
+        """Set the namespace's name label, overwriting the client's value because selectors trust
+        it.
+        """
         if name := meta.name(obj):
             section(section(obj, "metadata"), "labels")[NAME_LABEL] = name
 
@@ -87,7 +89,7 @@ class NodeStrategy(BaseStrategy):
             status["allocatable"] = dict(status["capacity"])
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
-        """A node agent registers itself with its status, so that stays."""
+        """Keep the status, because a kubelet registers its Node with one."""
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
         return [
@@ -170,7 +172,7 @@ class LeaseStrategy(BaseStrategy):
         return errors + values_validation.not_negative(spec, "leaseTransitions", "spec")
 
     def can_wait(self, new: Object, old: Object) -> bool:
-        """Renewals are most of what a cluster at rest writes."""
+        """Let a mere renewal be batched, since renewals are most of an idle cluster's writes."""
         return _without_renewal(new) == _without_renewal(old)
 
 

@@ -1,4 +1,4 @@
-"""ConfigMap, Secret and ServiceAccount."""
+"""Defaults and validation of ConfigMaps, Secrets and ServiceAccounts."""
 
 import base64
 import binascii
@@ -78,10 +78,10 @@ class SecretStrategy(BaseStrategy):
 
 
 class ServiceAccountStrategy(BaseStrategy):
-    """References to secrets are not checked: they may come later."""
+    """The ServiceAccount strategy. It does not check that the referenced Secrets exist yet."""
 
     def default(self, obj: Object) -> None:
-        """Of a reference only the name counts."""
+        """Keep only the name in each reference to a Secret."""
         for secret in obj.get("secrets") or ():
             for field in secret.keys() - {"name"}:
                 del secret[field]
@@ -92,7 +92,7 @@ def _validate_key(key: str, path: str) -> list[FieldError]:
 
 
 def _validate_base64(value: str, path: str) -> list[FieldError]:
-    """The message does not show the value: it may be the secret itself, sent unencoded."""
+    """Validate base64 without quoting the value, which may be an unencoded secret."""
     try:
         base64.b64decode(value, validate=True)
     except (binascii.Error, ValueError) as error:
@@ -114,7 +114,7 @@ def _validate_secret_type(secret: Object) -> list[FieldError]:
 
 
 def _validate_frozen(new: Object, old: Object, fields: tuple[str, ...]) -> list[FieldError]:
-    """Once `immutable`, always: neither it nor the data may change."""
+    """Once an object is `immutable`, reject changes to that flag and to its data."""
     if not old.get("immutable"):
         return []
     return [

@@ -1,7 +1,7 @@
-"""Event: short-lived records about other objects. Stored as core/v1 has it.
+"""Validation of Events, which are stored in their core/v1 form.
 
-An event with an `eventTime` is one of the newer sort, which says more about its reporter; in
-events.k8s.io/v1 there are no others. Source: kube-apiserver's `ValidateEventCreate`.
+An Event with an `eventTime` is new-style and must say more about its reporter; events.k8s.io/v1
+accepts only those. Source: kube-apiserver's `ValidateEventCreate`.
 """
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
@@ -18,9 +18,9 @@ from podling.kube.objects.meta import Object
 
 TYPES = ("Normal", "Warning")
 LONGEST = {"reportingInstance": 128, "action": 128, "reason": 128, "message": 1024}
-"""Characters that a newer event may have in a field."""
+"""The maximum length, in characters, of each field of a new-style Event."""
 OLDER = ("firstTimestamp", "lastTimestamp", "count", "source")
-"""Fields that newer events leave to older ones."""
+"""The deprecated fields that a new-style Event must not set."""
 FIXED = (
     "involvedObject", "reason", "message", *OLDER, "type", "eventTime", "action", "related",
     "reportingComponent", "reportingInstance",
@@ -41,7 +41,10 @@ class EventStrategy(BaseStrategy):
 
 
 def _is_at_home(about: str, namespace: str, *, is_newer: bool) -> bool:
-    """Events about what has no namespace are kept in `default`, newer ones in `kube-system` too."""
+    """Return whether an Event may be in `namespace`, given that its object is in `about`.
+
+    Events about cluster-scoped objects belong in `default`; new-style ones may use `kube-system`.
+    """
     if about:
         return is_newer or about == namespace
     return namespace == "default" or (is_newer and namespace == "kube-system")
@@ -63,7 +66,7 @@ def _validate_reporter(event: Object) -> list[FieldError]:
 
 
 def validate_new_event(new: Object, old: Object | None) -> list[FieldError]:
-    """What events.k8s.io/v1 demands besides: only the series of an event goes on."""
+    """Apply the additional rules of events.k8s.io/v1, where an update may change only `series`."""
     if old is not None:
         errors = [] if same(new.get("series"), old.get("series")) else _validate_series(new)
         return errors + immutable(new, old, FIXED)

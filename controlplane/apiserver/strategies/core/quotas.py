@@ -1,4 +1,4 @@
-"""ResourceQuota and LimitRange."""
+"""Defaults and validation of ResourceQuotas and LimitRanges."""
 
 from collections.abc import Iterable, Iterator
 
@@ -64,7 +64,7 @@ class ResourceQuotaStrategy(DeclaredStrategy):
 
 
 def _scope_texts(scopes: Iterable[str], spec: Object) -> Iterator[str]:
-    """What is wrong with a quota's scopes, given what it limits."""
+    """Yield the errors in a quota's scopes, given the resources that it limits."""
     for scope in scopes:
         if scope not in _SCOPES:
             yield "unsupported scope"
@@ -116,7 +116,9 @@ class LimitRangeStrategy(DeclaredStrategy):
     allow_create_on_update = True
 
     def default(self, obj: Object) -> None:
-        """A container's limit is the maximum, and its request the limit, unless the range says."""
+        """For containers, default `default` to `max`, and `defaultRequest` to `default` or
+        `min`.
+        """
         for limit in items(obj.get("spec") or {}, "limits"):
             if limit.get("type") != "Container":
                 continue
@@ -179,11 +181,11 @@ _ORDER = (
     ("min", "default", "default", "min value {} is greater than default value {}"),
     ("default", "max", "default", "default value {} is greater than max value {}"),
 )  # fmt: skip
-"""(smaller, greater, where the error stands, its text)."""
+"""Ordering rules: the smaller field, the greater field, the field to report, and the message."""
 
 
 def _validate_order(resource: str, values: Object, path: str) -> list[FieldError]:
-    """The amounts of one resource fit together."""
+    """Check that the minimum, defaults and maximum of one resource are in order."""
     errors = []
     for less, more, field, text in _ORDER:
         if {less, more} <= values.keys() and parsed(values[less]) > parsed(values[more]):

@@ -14,7 +14,7 @@ _VALUES = (value("validValues", at_most(10)), unique("validValues"))
 
 
 def validate_request_policy(capacity: Object, path: str) -> list[FieldError]:
-    """Of a DeviceCapacity whose `requestPolicy` is at `path`."""
+    """Validate the `requestPolicy`, at `path`, of a DeviceCapacity."""
     policy = capacity.get("requestPolicy") or {}
     given = [field for field in ("validValues", "validRange") if policy.get(field) is not None]
     if not given:

@@ -103,7 +103,7 @@ def _validate_request(request: Object, path: str) -> list[FieldError]:
 
 
 def _request_names(claim: Object) -> Iterator[str]:
-    """`a`, and `a/b` for an alternative of it."""
+    """Yield the names of a claim's requests, and `request/subrequest` for their alternatives."""
     for request in items(claim, "requests"):
         yield request.get("name") or ""
         for alternative in items(request, "firstAvailable"):
@@ -122,7 +122,7 @@ def _validate_constraint(constraint: Object, path: str) -> list[FieldError]:
 
 
 def validate_claim(spec: Object, path: str) -> list[FieldError]:
-    """A ResourceClaimSpec."""
+    """Validate a ResourceClaimSpec."""
     claim, path = spec.get("devices") or {}, f"{path}.devices"
     known = frozenset(_request_names(claim))
 
@@ -184,7 +184,9 @@ _NETWORK = (
 
 
 def _validate_status_references(claim: Object) -> list[FieldError]:
-    """An allocation is for the claim's requests, and drivers report on allocated devices."""
+    """Check that an allocation refers to the claim's requests, and device statuses to its
+    devices.
+    """
     known = frozenset(_request_names(value_at(claim, "spec.devices") or {}))
     results = value_at(claim, "status.allocation.devices.results") or ()
     allocated = {tuple(map(result.get, _DEVICE_ID)) for result in results}
@@ -228,7 +230,7 @@ class ResourceClaimStrategy(DeclaredStrategy):
         default_claim(obj.get("spec") or {})
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
-        """What is allocated stays so until it is given back whole."""
+        """Validate the status. An allocation can be removed as a whole, but not modified."""
         errors, path = super().validate_status(new, old), "status.reservedFor"
         errors += _validate_status_references(new)
         before, after = value_at(old, "status.allocation"), value_at(new, "status.allocation")

@@ -1,4 +1,4 @@
-"""What the kinds of dynamic resource allocation have in common (API group resource.k8s.io/v1).
+"""Validation rules shared by the kinds of dynamic resource allocation (resource.k8s.io/v1).
 
 Source: kube-apiserver's `apis/resource/validation`, texts included.
 """
@@ -47,7 +47,7 @@ label_key = text(names.qualified_name_errors)
 
 
 def pool_name(name: str, path: str) -> list[FieldError]:
-    """Subdomains with slashes between them."""
+    """Validate a pool name: DNS subdomains separated by slashes."""
     errors = []
     if len(name) > names.DNS_SUBDOMAIN_MAX:
         errors.append(FieldError.too_long(path, names.DNS_SUBDOMAIN_MAX))
@@ -57,7 +57,7 @@ def pool_name(name: str, path: str) -> list[FieldError]:
 
 
 def qualified_name(name: str, path: str) -> list[FieldError]:
-    """An attribute or capacity: an identifier, perhaps with its vendor's domain."""
+    """Validate the name of an attribute or capacity: an identifier with an optional domain."""
     domain, slash, identifier = name.rpartition("/")
     errors: list[FieldError] = []
     if slash and not domain:
@@ -82,7 +82,7 @@ def full_name(name: str, path: str) -> list[FieldError]:
 
 
 def device_expression(written: str, path: str) -> list[FieldError]:
-    """A CEL expression that is true for the devices it selects."""
+    """Validate a CEL expression that selects devices."""
     if len(written.encode()) > MAX_EXPRESSION_BYTES:
         return [FieldError.too_long(path, MAX_EXPRESSION_BYTES)]
     try:
@@ -114,7 +114,7 @@ CONFIGURATION = (
         value("parameters", _parameters),
     ),
 )
-"""For a DeviceConfiguration."""
+"""The validation rules for a DeviceConfiguration."""
 
 SELECTORS = (
     value("selectors", at_most(MAX_SELECTORS)),
@@ -152,7 +152,7 @@ BINDING_CONDITIONS = (
     ),
     _binding_pairs,
 )
-"""For a device, and for the result of its allocation."""
+"""The rules for the binding conditions of a device, and of its allocation result."""
 
 
 def toleration(found: Object, path: str) -> list[FieldError]:

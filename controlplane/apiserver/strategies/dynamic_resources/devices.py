@@ -41,7 +41,7 @@ from podling.kube.objects.filling import fill, items
 from podling.kube.objects.meta import Object
 
 MAX_DEVICES, MAX_RICH_DEVICES = 128, 64
-"""The second for a slice whose devices have taints or use counters."""
+"""The most devices in a slice; the lower limit applies if they have taints or use counters."""
 MAX_TAINTS = 16
 MAX_ATTRIBUTES = 32
 MAX_COUNTER_SETS = 8
@@ -118,7 +118,7 @@ _DEVICE = (
 
 
 def _validate_nodes(spec: Object, path: str) -> list[FieldError]:
-    """A slice is of one node, of some, or of all."""
+    """Check that a ResourceSlice uses exactly one way of selecting its nodes."""
     errors, given = [], []
     for field in WHERE:
         found = spec.get(field)
@@ -140,7 +140,7 @@ def _validate_nodes(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_device_nodes(spec: Object, path: str) -> list[FieldError]:
-    """Either the slice says where its devices are, or each of them does."""
+    """Check that devices select nodes if and only if `perDeviceNodeSelection` is set."""
     errors, when = [], "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
     needed = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {when}"
     for index, device in enumerate(items(spec, "devices")):
@@ -218,7 +218,7 @@ class ResourceSliceStrategy(DeclaredStrategy):
 
 
 def _note_taints(obj: Object, context: WriteContext) -> None:
-    """When each taint was added, unless the driver says so."""
+    """Set `timeAdded` on each device taint that lacks it."""
     for device in items(obj.get("spec") or {}, "devices"):
         for taint in items(device, "taints"):
             fill(taint, "timeAdded", timestamps.format_time(context.now))
@@ -250,7 +250,9 @@ class DeviceTaintRuleStrategy(DeclaredStrategy):
             fill(taint, "timeAdded", timestamps.format_time(context.now))
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        """Another effect begins when it is set."""
+        """Reset the taint's `timeAdded` when its effect changes, unless the client sets a new
+        time.
+        """
         taint, before = value_at(new, "spec.taint") or {}, value_at(old, "spec.taint") or {}
         is_new = taint.get("effect") != before.get("effect")
         if taint and taint.get("timeAdded") in (None, before.get("timeAdded")):

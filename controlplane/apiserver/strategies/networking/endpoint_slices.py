@@ -35,7 +35,7 @@ _HINTS = [
 
 
 class EndpointSliceStrategy(BaseStrategy):
-    """`allow_loopback`: pods have loopback addresses, as they do in the loopback network."""
+    """The EndpointSlice strategy. `allow_loopback` accepts the pod IPs of the loopback network."""
 
     has_generation = True
 
@@ -115,7 +115,7 @@ class EndpointSliceStrategy(BaseStrategy):
 
 
 def _at_root(error: FieldError) -> FieldError:
-    """Fields of the object itself have no path before them."""
+    """Remove the leading dot from the error path of a top-level field."""
     return FieldError(error.field.removeprefix("."), error.reason, error.message)
 
 

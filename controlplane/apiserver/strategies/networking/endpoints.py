@@ -13,7 +13,7 @@ from podling.kube.objects.meta import Object
 
 
 class EndpointsStrategy(DeclaredStrategy):
-    """`allow_loopback`: pods have loopback addresses, as they do in the loopback network."""
+    """The Endpoints strategy. `allow_loopback` accepts the pod IPs of the loopback network."""
 
     allow_create_on_update = True
 
@@ -85,6 +85,6 @@ def _unnamed(port: Object, path: str) -> list[FieldError]:
 
 
 def _named(port: Object, path: str) -> list[FieldError]:
-    """Each of several ports needs a name."""
+    """Validate a port that is one of several, and therefore needs a name."""
     missing = [] if port.get("name") else [FieldError.required(f"{path}.name")]
     return missing + _unnamed(port, path)

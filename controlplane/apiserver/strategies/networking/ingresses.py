@@ -166,7 +166,7 @@ class IngressStrategy(DeclaredStrategy):
         return errors
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """Class and annotation have to agree only at the creation."""
+        """Validate an update; the class field and annotation must agree only on creation."""
         return new_errors(super().validate, new, old)
 
     def warnings(self, obj: Object) -> list[str]:
@@ -180,7 +180,7 @@ class IngressStrategy(DeclaredStrategy):
 
 
 def _validate_controller(controller: str, path: str) -> list[FieldError]:
-    """`example.com/name`."""
+    """Validate an IngressClass's controller, a domain-prefixed path such as `example.com/name`."""
     host, _, name = controller.partition("/")
     if not host or not name:
         detail = 'must be a domain-prefixed path (such as "acme.io/foo")'

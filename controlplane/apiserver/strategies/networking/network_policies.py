@@ -23,7 +23,7 @@ from podling.kube.objects.filling import fill_zero, items, section
 from podling.kube.objects.meta import Object
 
 DIRECTIONS = {"ingress": "from", "egress": "to"}
-"""Field of the rules in either direction -> field of a rule that holds the peers."""
+"""For each rule list of a NetworkPolicy, the field of a rule that holds the peers."""
 POLICY_TYPES = ("Ingress", "Egress")
 
 

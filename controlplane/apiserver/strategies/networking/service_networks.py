@@ -28,7 +28,7 @@ class IPAddressStrategy(DeclaredStrategy):
     )
 
     def name_errors(self, name: str) -> list[str]:
-        """The name is the address."""
+        """Require the name to be an IP address in canonical form."""
         return ip_validation.canonical_address_errors(name)
 
 
@@ -56,7 +56,7 @@ class ServiceCIDRStrategy(DeclaredStrategy):
     rules = (lambda obj, path: _validate_networks(obj.get("spec") or {}, "spec"),)
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """A second network may be added to the first; nothing else changes."""
+        """Allow only one change to the CIDRs: adding a second to the first."""
         errors = super().validate_update(new, old)
         before, after = value_at(old, "spec.cidrs") or [], value_at(new, "spec.cidrs") or []
         if len(before) != len(after) and (len(before), len(after)) != (1, 2):

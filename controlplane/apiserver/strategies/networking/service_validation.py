@@ -74,7 +74,7 @@ def validate_service_spec(spec: Object) -> list[FieldError]:
 
 
 def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
-    """The first cluster address, once given, stays; so does the class of a load balancer."""
+    """Reject changes to an assigned primary cluster IP, and to a load balancer's class."""
     name = new.get("loadBalancerClass")
     if new.get("type") == old.get("type") == LOAD_BALANCER and name != old.get("loadBalancerClass"):
         return [FieldError.invalid("spec.loadBalancerClass", name, "may not change once set")]
@@ -93,7 +93,7 @@ def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_service_status(service: Object) -> list[FieldError]:
-    """The addresses of a load balancer."""
+    """Validate the load balancer addresses in a Service's status."""
     path = "status.loadBalancer.ingress"
     if value_at(service, path) and value_at(service, "spec.type") != LOAD_BALANCER:
         return [FieldError.forbidden(path, "may only be used when `spec.type` is 'LoadBalancer'")]

@@ -7,7 +7,7 @@ from podling.kube.objects.meta import Object
 
 
 def validate_binding(binding: Object) -> list[FieldError]:
-    """What is wrong with a v1 Binding."""
+    """Validate a v1 Binding."""
     target = binding.get("target") or {}
     found = []
     if target.get("kind") not in (None, "", "Node"):

@@ -39,7 +39,7 @@ PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 MESSAGE_POLICIES = ("FallbackToLogsOnError", "File")
 
 RESTART = "RestartContainer"
-"""How a container gets other resources if its processes cannot."""
+"""The resize policy that restarts a container to change its resources."""
 
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _NOT_EPHEMERAL = (
@@ -62,12 +62,12 @@ _RESTART_RULES = each(
 
 @dataclass(frozen=True, slots=True)
 class PodContext:
-    """What a container is checked against."""
+    """The facts about a pod that are needed to validate its containers."""
 
     spec: Object
-    """Of the pod it belongs to."""
+    """The spec of the containers' pod."""
     is_pod: bool
-    """A pod of its own, rather than a template."""
+    """True for a Pod, false for a pod template."""
     volumes: Mapping[str, Object]
     """The pod's volumes by name."""
     claims: Collection[str]
@@ -81,7 +81,7 @@ class PodContext:
 
 
 def validate_containers(path: str, context: PodContext) -> list[FieldError]:
-    """All containers of a pod spec, whose names differ."""
+    """Validate all containers of a pod spec, including that their names are unique."""
     spec, errors = context.spec, []
     seen: set[str] = set()
     if not spec.get("containers"):
@@ -109,7 +109,7 @@ def _validate_main_container(container: Object, path: str, context: PodContext) 
 
 
 def _validate_init_container(container: Object, path: str, context: PodContext) -> list[FieldError]:
-    """Only sidecars, which run on beside the main containers, have probes and hooks."""
+    """Validate an init container. Only sidecars may have probes and lifecycle hooks."""
     if container.get("restartPolicy") == "Always":
         return _validate_main_container(container, path, context)
     text = "must not be set to 'RestartContainer' for non-sidecar initContainers"
@@ -129,7 +129,7 @@ def _validate_init_container(container: Object, path: str, context: PodContext) 
 def _validate_ephemeral_container(
     container: Object, path: str, context: PodContext
 ) -> list[FieldError]:
-    """It looks into a running pod, and is no part of what the pod does."""
+    """Validate an ephemeral container, rejecting the fields that only regular containers have."""
     text = "cannot be set for an Ephemeral Container"
     errors = [
         FieldError.forbidden(f"{path}.{field}", text)
@@ -157,7 +157,7 @@ _KINDS = {
 
 
 def _validate_restarts(container: Object, path: str) -> list[FieldError]:
-    """A restart policy of the container's own, and its exceptions for exit codes."""
+    """Validate a container's `restartPolicy` and `restartPolicyRules`."""
     errors = _RESTART_POLICY(container, path)
     rules = container.get("restartPolicyRules") or ()
     if rules and not container.get("restartPolicy"):

@@ -42,7 +42,7 @@ _TWO_SOURCES = "may not have more than one field specified at a time"
 def validate_environment(
     container: Object, path: str, volumes: Mapping[str, Object]
 ) -> list[FieldError]:
-    """`volumes` are the pod's, by name."""
+    """Validate a container's `env` and `envFrom`. `volumes` are the pod's, by name."""
     errors: list[FieldError] = []
     for index, variable in enumerate(container.get("env") or ()):
         errors += _validate_variable(variable, f"{path}.env[{index}]")
@@ -100,7 +100,7 @@ def _validate_file(reference: Object, path: str, volumes: Mapping[str, Object]) 
 def validate_pod_field(
     reference: Object, path: str, supported: tuple[str, ...]
 ) -> list[FieldError]:
-    """A `fieldRef` of a variable or of a downward volume."""
+    """Validate the `fieldRef` of an environment variable or downwardAPI volume."""
     field = reference.get("fieldPath") or ""
     if not field:
         return [FieldError.required(f"{path}.fieldPath")]
@@ -116,7 +116,7 @@ def validate_pod_field(
 
 
 def validate_resource_field(reference: Object, path: str) -> list[FieldError]:
-    """A `resourceFieldRef` of a variable or of a downward volume."""
+    """Validate the `resourceFieldRef` of an environment variable or downwardAPI volume."""
     resource = reference.get("resource") or ""
     if not resource:
         return [FieldError.required(f"{path}.resource")]
@@ -126,7 +126,7 @@ def validate_resource_field(reference: Object, path: str) -> list[FieldError]:
 
 
 def _validate_divisor(divisor: str, resource: str, path: str) -> list[FieldError]:
-    """Zero is how Go's clients leave it out."""
+    """Validate a resource divisor. Zero counts as unset, because Go clients send it for that."""
     name = resource.partition(".")[2]
     allowed = _CPU_DIVISORS if name == "cpu" else _BYTE_DIVISORS
     if divisor == "0" or divisor in allowed:

@@ -1,4 +1,4 @@
-"""Validation of where a container sees the volumes of its pod."""
+"""Validation of a container's `volumeMounts` and `volumeDevices`."""
 
 from collections.abc import Mapping
 
@@ -12,7 +12,7 @@ _RECURSION = maybe_one_of("recursiveReadOnly", "Disabled", "Enabled", "IfPossibl
 
 
 def relative_path(value: str, path: str) -> list[FieldError]:
-    """A path that cannot lead out of where it starts."""
+    """Validate that a path is relative and has no `..` segment."""
     if value.startswith("/"):
         return [FieldError.invalid(path, value, "must be a relative path")]
     return without_steps_back(value, path)
@@ -27,7 +27,7 @@ def without_steps_back(value: str, path: str) -> list[FieldError]:
 def validate_mounts(
     container: Object, path: str, volumes: Mapping[str, Object]
 ) -> list[FieldError]:
-    """The mounts of a container in a pod that has these volumes."""
+    """Validate the volume mounts of a container, given the pod's `volumes`."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     devices = container.get("volumeDevices") or ()
@@ -56,7 +56,9 @@ def validate_mounts(
 
 
 def _validate_options(mount: Object, path: str, container: Object) -> list[FieldError]:
-    """Upstream reports these at the list of mounts."""
+    """Validate a mount's subPath and other options, reporting at the mount list as upstream
+    does.
+    """
     errors = relative_path(mount.get("subPath") or "", f"{path}.subPath")
     if expression := mount.get("subPathExpr"):
         if mount.get("subPath"):
@@ -82,7 +84,7 @@ def _validate_options(mount: Object, path: str, container: Object) -> list[Field
 def validate_devices(
     container: Object, path: str, volumes: Mapping[str, Object]
 ) -> list[FieldError]:
-    """Volumes that a container sees as block devices."""
+    """Validate a container's `volumeDevices`, the volumes that it uses as block devices."""
     errors: list[FieldError] = []
     names: set[str] = set()
     paths: set[str] = set()

@@ -1,4 +1,4 @@
-"""Annotations of a pod that the cluster acts on.
+"""Validation of the pod annotations that the cluster acts on.
 
 Source: kube-apiserver's `ValidatePodSpecificAnnotations`, texts included.
 """
@@ -20,7 +20,7 @@ _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,9}")
 
 
 def validate_pod_annotations(pod: Object, path: str) -> list[FieldError]:
-    """Of a pod or a template, whose annotations are at `path`."""
+    """Validate the annotations, at `path`, of a pod or pod template."""
     annotations, spec = meta.annotations(pod), pod.get("spec") or {}
     if not annotations:
         return []
@@ -39,7 +39,7 @@ def validate_pod_annotations(pod: Object, path: str) -> list[FieldError]:
 
 
 def validate_pod_annotation_update(new: Object, old: Object) -> list[FieldError]:
-    """The annotations that are fixed when a pod is created."""
+    """Reject changes to the mirror pod and AppArmor annotations, which are fixed at creation."""
     before, errors = meta.annotations(old), []
     for key in sorted({key for key, _ in meta.annotations(new).items() ^ before.items()}):
         if key == MIRROR or key.startswith(APP_ARMOR):

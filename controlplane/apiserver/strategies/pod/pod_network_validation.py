@@ -1,4 +1,4 @@
-"""Validation of how a pod is named and what it shares of its node's namespaces."""
+"""Validation of a pod's DNS and hostname settings, and its use of the node's namespaces."""
 
 import re
 
@@ -83,7 +83,9 @@ _DNS_OPTIONS = each("options", _option)
 
 
 def _namespaces(spec: Object, path: str) -> list[FieldError]:
-    """Users of the pod's own do not fit into the node's other namespaces."""
+    """Reject conflicting namespace options, such as `hostUsers: false` with other host
+    namespaces.
+    """
     errors = []
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
         text = "ShareProcessNamespace and HostPID cannot both be enabled"
@@ -125,7 +127,7 @@ _RULES: tuple[Rule, ...] = (_aliases, _dns, _namespaces, _hostname)
 
 
 def _validate_host_ports(spec: Object, path: str) -> list[FieldError]:
-    """Containers that run side by side may not request the same port of the node."""
+    """Check that containers which run concurrently do not request the same host port."""
     errors: list[FieldError] = []
     taken: set[str] = set()
     for index, container in enumerate(spec.get("containers") or ()):
@@ -141,7 +143,7 @@ def _validate_host_ports(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_same_ports(spec: Object, path: str, is_pod: bool) -> list[FieldError]:
-    """In the node's network, the ports of a container are ports of the node."""
+    """Check that, with `hostNetwork`, each `hostPort` equals its `containerPort`."""
     text = "must match `containerPort` when `hostNetwork` is true"
     return [
         FieldError.invalid(

@@ -30,7 +30,7 @@ _WINDOWS = ("securityContext.windowsOptions",)
 
 
 def validate_system(spec: Object, path: str) -> list[FieldError]:
-    """Rules for pods that name their operating system."""
+    """Validate `spec.os`, and reject the fields that the named operating system lacks."""
     if (system := spec.get("os")) is None:
         return []
     if errors := one_of("name", "linux", "windows")(system, f"{path}.os"):

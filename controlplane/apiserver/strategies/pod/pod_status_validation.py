@@ -1,4 +1,4 @@
-"""Validation of what a node reports about a pod.
+"""Validation of the pod status that a kubelet reports.
 
 Source: kube-apiserver's `ValidatePodStatusUpdate`, texts included.
 """
@@ -57,7 +57,7 @@ def _generation(status: Object, path: str) -> list[FieldError]:
 
 
 def _addresses(single: str) -> Rule:
-    """The addresses in a list, whose first is also in a field of its own."""
+    """Return the rule for a list such as `podIPs`, whose first entry must equal `podIP`."""
 
     def rule(status: Object, path: str) -> list[FieldError]:
         listed, where = status.get(f"{single}s") or [], f"{path}.{single}s"
@@ -104,7 +104,9 @@ _SYSTEM_CONDITIONS = frozenset(
 
 
 def _validate_entries(status: Object, spec: Object) -> list[FieldError]:
-    """Statuses are written often, so the rules are tried only where their fields are."""
+    """Validate conditions and list entries, skipping absent fields because status writes are
+    hot.
+    """
     errors = []
     for index, condition in enumerate(status.get("conditions") or ()):
         kind = condition.get("type", "")
@@ -143,7 +145,7 @@ def _extended_claim_errors(claim: Object, spec: Object) -> list[FieldError]:
 
 
 def _transition_errors(status: Object, before: Object, spec: Object) -> list[FieldError]:
-    """A container that has terminated and does not restart may not run again."""
+    """Reject a status in which a terminated container that cannot restart runs again."""
     text = "may not be transitioned to non-terminated state"
     errors = []
     for field, kind in _STATUSES.items():

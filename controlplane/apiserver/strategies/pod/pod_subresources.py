@@ -1,4 +1,4 @@
-"""The parts of a pod that a write changes through a path of their own: debugging and resizing.
+"""Preparation and validation of a pod's `ephemeralcontainers` and `resize` subresources.
 
 Everything else of the pod stays what it was. Source: kube-apiserver's
 `ValidatePodEphemeralContainersUpdate` and `ValidatePodResize`, texts included.
@@ -20,14 +20,14 @@ _LISTS = ("containers", "initContainers")
 
 
 def prepare_debugging(new: Object, old: Object) -> None:
-    """Keep the ephemeral containers of the new pod."""
+    """Take the ephemeral containers from the request, and everything else from the old pod."""
     added = (new.get("spec") or {}).get("ephemeralContainers")
     spec = {**old["spec"], "ephemeralContainers": added}
     _become(new, old, {name: value for name, value in spec.items() if value is not None})
 
 
 def prepare_resize(new: Object, old: Object) -> None:
-    """Keep the resources of the new pod and of its containers, if these are the same."""
+    """Take the pod and container resources from the request, if it lists the same containers."""
     given, spec = new.get("spec") or {}, copy.deepcopy(old["spec"])
     if _order_errors(given, spec):
         return  # is refused
@@ -47,7 +47,7 @@ def _take(holder: Object, other: Object, field: str) -> None:
 
 
 def _become(new: Object, old: Object, spec: Object) -> None:
-    """Make the new pod the old one, but for its spec."""
+    """Replace `new` with the old pod plus this spec, incrementing the generation if it changed."""
     metadata = dict(old["metadata"])
     metadata["generation"] = meta.generation(old) + (spec != old["spec"])
     new.clear()
@@ -55,7 +55,7 @@ def _become(new: Object, old: Object, spec: Object) -> None:
 
 
 def validate_debugging(new: Object, old: Object) -> list[FieldError]:
-    """Ephemeral containers come, and stay as they are."""
+    """Check that ephemeral containers are only added, never changed or removed."""
     if MIRROR in meta.annotations(old):
         return [FieldError.forbidden("", "static pods do not support ephemeral containers")]
     path, errors = "spec.ephemeralContainers", validate_pod_spec(new["spec"], "spec", is_pod=True)
@@ -72,7 +72,7 @@ def validate_debugging(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_resize(new: Object, old: Object) -> list[FieldError]:
-    """Amounts of processor and memory change, as far as the pod's node can follow."""
+    """Check that a resize changes only CPU and memory, and that the pod's node supports it."""
     if MIRROR in meta.annotations(old):
         return [FieldError.forbidden("", "static pods cannot be resized")]
     spec, before = new["spec"], old["spec"]
@@ -91,7 +91,7 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
 
 
 def _can_follow(pod: Object) -> bool:
-    """A node that can resize reports the resources of its running containers."""
+    """Return whether the node supports resizing: it then reports running containers' resources."""
     for status in (pod.get("status") or {}).get("containerStatuses") or ():
         if (status.get("state") or {}).get("running") is not None:
             return status.get("resources") is not None
@@ -154,7 +154,7 @@ def _removed(now: Object, then: Object, path: str, word: str) -> list[FieldError
 
 
 def _rest(resources: Object) -> Object:
-    """What of them a resize leaves alone."""
+    """Return the parts of a container's resources that a resize may not change."""
     rest = {"claims": resources.get("claims")}
     for part in ("requests", "limits"):
         amounts = resources.get(part) or {}

@@ -1,7 +1,7 @@
-"""What may change in a pod that exists: images, deadline, more tolerations, scheduling gates.
+"""Validation of pod updates, which may change only images, deadline, tolerations and gates.
 
-The check compares the new spec with the old one after undoing in the new whatever is allowed;
-any difference left is refused. Source: kube-apiserver's `ValidatePodUpdate`.
+The allowed changes are undone in the new spec, and any remaining difference from the old one is
+rejected. Source: kube-apiserver's `ValidatePodUpdate`.
 """
 
 from podling.controlplane.apiserver.strategies.pod.pod_validation import MAX_DEADLINE
@@ -20,7 +20,7 @@ _TOLERATION = "existing toleration can not be modified except its tolerationSeco
 
 
 def validate_pod_spec_update(new: Object, old: Object) -> list[FieldError]:
-    """`new` and `old` are pod specs."""
+    """Validate the change from the pod spec `old` to `new`."""
     errors: list[FieldError] = []
     for field, word in (("containers", "containers"), ("initContainers", "init containers")):
         if len(new.get(field) or ()) != len(old.get(field) or ()):
@@ -45,7 +45,7 @@ def validate_pod_spec_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def _without_allowed(new: Object, old: Object, field: str) -> object:
-    """The value of a field of the new spec, with what may change as it was."""
+    """Return a field of the new spec with its allowed changes undone."""
     value = new.get(field) or None
     if field in ("activeDeadlineSeconds", "tolerations", "schedulingGates"):
         return old.get(field) or None  # checked on their own
@@ -64,7 +64,7 @@ def _without_allowed(new: Object, old: Object, field: str) -> object:
 
 
 def _validate_gates(new: Object, old: Object) -> list[FieldError]:
-    """Gates may be taken away but not added."""
+    """Check that scheduling gates are only removed, never added."""
     before = {gate["name"] for gate in old.get("schedulingGates") or ()}
     text = "only deletion is allowed, but found new scheduling gate '{}'"
     return [
@@ -75,7 +75,7 @@ def _validate_gates(new: Object, old: Object) -> list[FieldError]:
 
 
 def _validate_placement(new: Object, old: Object) -> list[FieldError]:
-    """The scheduling constraints of a gated pod may be tightened."""
+    """Check that the scheduling constraints of a gated pod are only tightened."""
     selector, before = new.get("nodeSelector") or {}, old.get("nodeSelector") or {}
     errors = []
     if not before.items() <= selector.items():
@@ -99,7 +99,7 @@ def _required_terms(spec: Object) -> list[Object]:
 
 
 def _adds_only(new: Object, old: Object) -> bool:
-    """An empty term matches nothing, and so may not come to match something."""
+    """Return whether a node selector term only gains requirements. An empty one must stay empty."""
     if not any(old.values()):
         return not any(new.values())
     return all(
@@ -109,7 +109,7 @@ def _adds_only(new: Object, old: Object) -> bool:
 
 
 def _validate_deadline(new: Object, old: Object) -> list[FieldError]:
-    """It may be set, and shortened."""
+    """Check that `activeDeadlineSeconds` is only set or shortened."""
     path = "spec.activeDeadlineSeconds"
     deadline, before = new.get("activeDeadlineSeconds"), old.get("activeDeadlineSeconds")
     if deadline is None:

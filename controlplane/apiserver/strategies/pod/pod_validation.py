@@ -48,7 +48,7 @@ _DEADLINE_TEXT = f"must be between 1 and {MAX_DEADLINE}, inclusive"
 
 
 def validate_pod_template(template: Object, path: str) -> list[FieldError]:
-    """A PodTemplateSpec."""
+    """Validate a PodTemplateSpec."""
     spec = template.get("spec") or {}
     errors = validate_template_metadata(template, path)
     errors += validate_pod_annotations(template, f"{path}.annotations")
@@ -85,7 +85,7 @@ def validate_pod_spec(spec: Object, path: str, *, is_pod: bool) -> list[FieldErr
 
 
 def _validate_claims(spec: Object, path: str) -> list[FieldError]:
-    """The pod's resource claims."""
+    """Validate the pod's `resourceClaims`."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, claim in enumerate(spec.get("resourceClaims") or ()):
@@ -113,7 +113,7 @@ def _validate_claims(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_resources(spec: Object, path: str) -> list[FieldError]:
-    """Resources of the pod as a whole, and those that its runtime takes for itself."""
+    """Validate the pod-level `resources` and the `overhead`."""
     resources, errors = spec.get("resources") or {}, []
     if resources.get("claims") is not None:
         text = "claims may not be set for Resources at pod-level"
@@ -125,7 +125,7 @@ def _validate_resources(spec: Object, path: str) -> list[FieldError]:
 
 
 def _gates(spec: Object, path: str) -> list[FieldError]:
-    """Conditions that others set: of being ready, and of being scheduled."""
+    """Validate the pod's readiness gates and scheduling gates."""
     errors = []
     for index, gate in enumerate(spec.get("readinessGates") or ()):
         kind = gate.get("conditionType") or ""
@@ -153,7 +153,7 @@ _RULES = (
 
 
 def _validate_names(spec: Object, path: str) -> list[FieldError]:
-    """Names of other objects, and those that become DNS labels."""
+    """Validate the pod fields that name other objects or become DNS labels."""
     errors = []
     for field in _SUBDOMAINS:
         if value := spec.get(field):

@@ -1,4 +1,4 @@
-"""What is accepted in a pod spec but will surprise its author.
+"""Warnings about pod specs that are valid but probably do not do what their author expects.
 
 Source: kube-apiserver's `GetWarningsForPod`; kubectl prints these in yellow.
 """
@@ -21,13 +21,13 @@ _NODE_LABELS = {
     "failure-domain.beta.kubernetes.io/zone": ("v1.17", "topology.kubernetes.io/zone"),
     "beta.kubernetes.io/instance-type": ("v1.17", "node.kubernetes.io/instance-type"),
 }
-"""Deprecated label -> since when, and what to use."""
+"""For each deprecated node label, the version that deprecated it and its replacement."""
 _ANNOTATIONS = {
     "scheduler.alpha.kubernetes.io/critical-pod": ("v1.16", "priorityClassName"),
     "security.alpha.kubernetes.io/sysctls": ("v1.11", "sysctls"),
     "security.alpha.kubernetes.io/unsafe-sysctls": ("v1.11", "sysctls"),
 }
-"""Annotation without effect -> since when, and the field to use."""
+"""For each non-functional annotation, the version that disabled it and the field to use."""
 _VOLUMES = {
     "photonPersistentDisk": "deprecated in v1.11, non-functional in v1.16+",
     "gitRepo": "deprecated in v1.11, and disabled by default in v1.33+",
@@ -45,7 +45,7 @@ _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 def pod_warnings(pod: Object) -> list[str]:
-    """Of a Pod of its own."""
+    """Return the warnings for a Pod (not a template)."""
     return [
         *pod_name_warnings(meta.name(pod), "the Pod's hostname"),
         *pod_template_warnings(pod, ""),
@@ -53,7 +53,7 @@ def pod_warnings(pod: Object) -> list[str]:
 
 
 def pod_name_warnings(name: str, use: str = "Pod names and hostnames") -> list[str]:
-    """Of the name of a pod, or of what calls its pods after itself."""
+    """Return warnings about the name of a pod, or of a workload that names its pods."""
     if not (texts := names.dns_label_errors(name)):
         return []
     return [
@@ -63,7 +63,7 @@ def pod_name_warnings(name: str, use: str = "Pod names and hostnames") -> list[s
 
 
 def pod_template_warnings(template: Object, path: str) -> list[str]:
-    """Of a Pod, or of the template at a path."""
+    """Return the warnings for a Pod, or for the pod template at `path`."""
     prefix = f"{path}." if path else ""
     spec, annotations = template.get("spec") or {}, meta.annotations(template)
     found = [*_label_warnings(spec, f"{prefix}spec"), *_selector_warnings(spec, f"{prefix}spec")]
@@ -119,7 +119,7 @@ def _fractions(amounts: Object, path: str) -> Iterator[str]:
 
 
 def _label_warnings(spec: Object, path: str) -> Iterator[str]:
-    """Labels of nodes that will go."""
+    """Yield warnings about deprecated node labels in node selectors and affinity."""
     for label in spec.get("nodeSelector") or ():
         if text := _deprecation(label):
             yield f"{path}.nodeSelector[{label}]: {text}"
@@ -143,7 +143,7 @@ def _deprecation(label: str) -> str:
 
 
 def _selector_warnings(spec: Object, path: str) -> Iterator[str]:
-    """Terms that look for no pod at all."""
+    """Yield warnings about spread constraints and affinity terms, such as a missing selector."""
     for index, constraint in enumerate(spec.get("topologySpreadConstraints") or ()):
         where, key = f"{path}.topologySpreadConstraints[{index}]", constraint.get("topologyKey")
         if text := _deprecation(key or ""):

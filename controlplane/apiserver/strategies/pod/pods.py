@@ -1,4 +1,4 @@
-"""Pod."""
+"""Defaults, preparation and validation of Pods."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -35,7 +35,7 @@ from podling.kube.objects.qos import qos_class
 
 
 def _bare(spec: Object, path: str) -> list[FieldError]:
-    """What comes to a pod only later. On updates, `validate_update` lets it be."""
+    """Reject what a new pod may not have: ephemeral containers, or a node while it is gated."""
     errors = []
     if spec.get("ephemeralContainers"):
         text = "cannot be set on create"
@@ -118,7 +118,7 @@ class PodStrategy(BaseStrategy):
 
 
 def _keep_observed(status: Object, before: Object) -> None:
-    """Generations that were seen stay, if a writer does not know of them."""
+    """Keep the old `observedGeneration` values in a status whose writer leaves them out."""
     if not status.get("observedGeneration"):
         restore(status, before, "observedGeneration")
     known = {each.get("type"): each for each in before.get("conditions") or ()}

@@ -1,6 +1,6 @@
-"""Ports of a pod that get in each other's way.
+"""Warnings about conflicting container ports.
 
-All containers of a pod share its addresses, so this looks at all of them together.
+All containers of a pod share its addresses, so their ports are compared together.
 """
 
 from collections.abc import Iterator
@@ -35,7 +35,7 @@ def port_warnings(spec: Object, path: str) -> Iterator[str]:
 
 
 def _conflict(one: Object, other: Object) -> str:
-    """How two ports clash; empty if they do not."""
+    """Describe how two ports conflict, or return "" if they do not."""
     if any(one.get(field) != other.get(field) for field in ("containerPort", "protocol")):
         return ""
     numbers = one.get("hostPort") or 0, other.get("hostPort") or 0
@@ -49,7 +49,7 @@ def _conflict(one: Object, other: Object) -> str:
 
 
 def _as_struct(port: Object) -> str:
-    """As Go prints it."""
+    """Format a ContainerPort as Go prints the struct."""
     return (
         f"{{Name:{port.get('name') or ''} HostPort:{port.get('hostPort') or 0} "
         f"ContainerPort:{port.get('containerPort') or 0} Protocol:{port.get('protocol') or ''} "

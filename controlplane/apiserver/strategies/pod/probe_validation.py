@@ -31,7 +31,7 @@ _HOOK_HANDLERS = ("exec", "httpGet", "tcpSocket", "sleep")
 
 
 def validate_probe(probe: Object, path: str, field: str) -> list[FieldError]:
-    """`field` is the probe's name in the container: it decides which fields the probe may set."""
+    """Validate a probe. `field` is its name in the container, which decides what it may set."""
     errors = _validate_handler(probe, path, _PROBE_HANDLERS)
     for number in _NUMBERS:
         errors += values_validation.not_negative(probe, number, path)
@@ -50,7 +50,7 @@ def validate_probe(probe: Object, path: str, field: str) -> list[FieldError]:
 
 
 def validate_lifecycle(lifecycle: Object, path: str, spec: Object) -> list[FieldError]:
-    """What a container of the pod `spec` does after its start and before its end."""
+    """Validate the postStart and preStop hooks of a container in the pod `spec`."""
     errors, period = [], spec.get("terminationGracePeriodSeconds")
     for hook in ("postStart", "preStop"):
         if (handler := lifecycle.get(hook)) is not None:

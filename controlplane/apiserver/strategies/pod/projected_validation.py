@@ -48,7 +48,7 @@ def projected(volume: Object, path: str) -> list[FieldError]:
 
 
 def _files(source: Object) -> Iterator[str]:
-    """Paths that a source claims; those of tokens may be claimed twice."""
+    """Yield the file paths of a projected source that must be unique; those of tokens need not."""
     for field in ("secret", "configMap", "downwardAPI"):
         for item in (source.get(field) or {}).get("items") or ():
             if item.get("path"):

@@ -15,7 +15,7 @@ from podling.kube.objects.pod_defaults import containers_with_paths
 POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
 SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"
 APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
-"""Followed by the name of a container, as is SECCOMP."""
+"""The prefix of the AppArmor annotation, which a container's name follows, as with SECCOMP."""
 
 _LOCALHOST = "localhost/"
 _APP_ARMOR_TYPES = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
@@ -25,7 +25,7 @@ _APP_ARMOR_FIELD = "securityContext.appArmorProfile"
 
 
 def validate_profile_annotation(key: str, value: str, path: str) -> list[FieldError]:
-    """One of the annotations at `path`, if it names a profile."""
+    """Validate one annotation at `path`, if it names a seccomp or AppArmor profile."""
     if key == POD_SECCOMP or key.startswith(SECCOMP):
         if profile := _profile(value, _SECCOMP_TYPES):
             return relative_path(profile.get("localhostProfile", ""), f"{path}.{key}")
@@ -37,7 +37,7 @@ def validate_profile_annotation(key: str, value: str, path: str) -> list[FieldEr
 
 
 def validate_profiles_match(pod: Object, path: str) -> list[FieldError]:
-    """Annotations and fields agree, in a pod or a template whose spec is at `path`."""
+    """Check that profile annotations and fields agree, in a pod or template with spec at `path`."""
     annotations, spec = meta.annotations(pod), pod.get("spec") or {}
     if not annotations:
         return []
@@ -51,7 +51,7 @@ def validate_profiles_match(pod: Object, path: str) -> list[FieldError]:
 
 
 def copy_app_armor_to_fields(pod: Object) -> None:
-    """Kubelets read only the fields: a container of a new pod gets what its annotation says."""
+    """Copy a new pod's AppArmor annotations into its containers' fields, which kubelets read."""
     annotations, spec = meta.annotations(pod), pod["spec"]
     if not annotations or value_at(spec, "os.name") == "windows":
         return
@@ -63,7 +63,7 @@ def copy_app_armor_to_fields(pod: Object) -> None:
 
 
 def profile_warnings(pod: Object, path: str) -> list[str]:
-    """For a pod or a template whose annotations are at `path`."""
+    """Return warnings about the deprecated profile annotations, at `path`, of a pod or template."""
     found = []
     for key in meta.annotations(pod):
         if key == POD_SECCOMP or key.startswith(SECCOMP):
@@ -76,7 +76,9 @@ def profile_warnings(pod: Object, path: str) -> list[str]:
 
 
 def _profile(annotation: str, types: dict[str, str]) -> Object:
-    """As a field would say it; empty if the annotation names no profile."""
+    """Convert a profile annotation to its field form; return an empty one if it names no
+    profile.
+    """
     if annotation.startswith(_LOCALHOST):
         return {"type": "Localhost", "localhostProfile": annotation.removeprefix(_LOCALHOST)}
     return {"type": types[annotation]} if annotation in types else {}

@@ -1,4 +1,4 @@
-"""Validation of the rights a pod and its containers have on their node.
+"""Validation of the security contexts of a pod and its containers.
 
 Source: the `SecurityContext` and `Sysctls` checks of kube-apiserver, texts included.
 """
@@ -31,7 +31,7 @@ _SHARED_SYSCTLS = (
 
 
 def _identity(*fields: str) -> Rule:
-    """Numbers of users and groups."""
+    """Return a rule that these fields hold valid user or group IDs."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         return [
@@ -44,7 +44,7 @@ def _identity(*fields: str) -> Rule:
 
 
 def _profile(field: str, called: str) -> Rule:
-    """A seccomp or AppArmor profile: one of the runtime's, or a file of the node."""
+    """Return the rule for a seccomp or AppArmor profile: its type, and its file if on the node."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         profile = obj.get(field)
@@ -100,7 +100,7 @@ _POD = (
 
 
 def validate_pod_security(spec: Object, path: str) -> list[FieldError]:
-    """The security context of a pod spec."""
+    """Validate the security context of a pod spec."""
     context = spec.get("securityContext") or {}
     where = f"{path}.securityContext"
     return check(_POD, context, where) + _validate_sysctls(spec, f"{where}.sysctls")
@@ -127,7 +127,7 @@ def _validate_sysctls(spec: Object, path: str) -> list[FieldError]:
 
 
 def _escalation(obj: Object, path: str) -> list[FieldError]:
-    """A container that must not gain rights does not have them all to begin with."""
+    """Reject `allowPrivilegeEscalation: false` on a container that is privileged anyway."""
     if obj.get("allowPrivilegeEscalation") is not False:
         return []
     text, errors = "cannot set `allowPrivilegeEscalation` to false and ", []
@@ -147,7 +147,7 @@ _CONTAINER = (
 
 
 def validate_container_security(container: Object, path: str, spec: Object) -> list[FieldError]:
-    """The security context of a container of the pod `spec`."""
+    """Validate the security context of a container in the pod `spec`."""
     context = container.get("securityContext")
     if context is None:
         return []

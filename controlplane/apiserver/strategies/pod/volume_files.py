@@ -1,4 +1,4 @@
-"""Validation of the files that volumes make of keys and fields."""
+"""Validation of the files in ConfigMap, Secret and downwardAPI volumes."""
 
 from podling.controlplane.apiserver.strategies.pod import environment_validation
 from podling.controlplane.apiserver.strategies.pod.mount_validation import relative_path
@@ -14,7 +14,7 @@ _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 
 
 def mode(field: str) -> Rule:
-    """The permissions of a file."""
+    """Return a rule that a field holds file permissions from 0 to 0777."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         value = obj.get(field)
@@ -26,7 +26,7 @@ def mode(field: str) -> Rule:
 
 
 def key_files(source: Object, path: str) -> list[FieldError]:
-    """Keys of a ConfigMap or Secret that become files."""
+    """Validate the `items` that map keys of a ConfigMap or Secret to files."""
     errors = []
     for index, item in enumerate(source.get("items") or ()):
         where, target = f"{path}.items[{index}]", item.get("path")
@@ -36,7 +36,7 @@ def key_files(source: Object, path: str) -> list[FieldError]:
 
 
 def local_path(value: str, path: str) -> list[FieldError]:
-    """A file of the volume, whose name is not one the node keeps for itself."""
+    """Validate a relative file path in a volume; names that start with `..` are reserved."""
     errors = relative_path(value, path)
     if value.startswith("..") and not value.startswith("../"):
         errors.append(FieldError.invalid(path, value, "must not start with '..'"))
@@ -44,7 +44,7 @@ def local_path(value: str, path: str) -> list[FieldError]:
 
 
 def pod_files(source: Object, path: str) -> list[FieldError]:
-    """Fields of the pod that become files. Upstream reports them at the source."""
+    """Validate the `items` of a downwardAPI volume, reporting at the source as upstream does."""
     errors: list[FieldError] = []
     for item in source.get("items") or ():
         errors += check([required("path"), mode("mode")], item, path)

@@ -47,7 +47,9 @@ def validate_volumes(spec: Object, path: str) -> list[FieldError]:
 
 
 def validate_ephemeral_claim_names(pod: Object) -> list[FieldError]:
-    """The claim of an ephemeral volume is named after the pod, and belongs to that volume alone."""
+    """Check that the claim name of each ephemeral volume is valid and not used by another
+    volume.
+    """
     volumes, errors = value_at(pod, "spec.volumes") or (), []
     claims = {f"{meta.name(pod)}-{one.get('name')}" for one in volumes if "ephemeral" in one}
     for index, volume in enumerate(volumes if claims else ()):
@@ -72,7 +74,7 @@ def _size_limit(source: Object, path: str) -> list[FieldError]:
 
 
 def _csi_secret_name(source: Object, path: str) -> list[FieldError]:
-    """Upstream reports it at the source."""
+    """Validate a CSI volume's Secret name, reporting at the source as upstream does."""
     secret = source.get("nodePublishSecretRef") or {}
     return matches("name", names.dns_subdomain_errors)(secret, path)
 

@@ -1,4 +1,4 @@
-"""Files of one volume that hide each other: the same path twice, or one below another."""
+"""Warnings about overlapping files in a volume: the same path twice, or one below another."""
 
 from collections.abc import Iterable, Iterator
 
@@ -65,7 +65,7 @@ def _overlaps(files: Iterable[File]) -> Iterator[str]:
 
 
 def _is_one_below(path: str, other: str) -> bool:
-    """Or the same."""
+    """Return whether two paths are equal, or one lies below the other."""
     return f"{path}/".startswith(f"{other}/") or f"{other}/".startswith(f"{path}/")
 
 

@@ -1,4 +1,4 @@
-"""What CSI drivers and their nodes say of themselves (API group storage.k8s.io/v1)."""
+"""Strategies for CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment."""
 
 from typing import Any, ClassVar
 
@@ -94,7 +94,7 @@ class CSIDriverStrategy(DeclaredStrategy):
         fill_zero(obj["spec"], "volumeLifecycleModes", ["Persistent"])
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        """The generation counts from the first change, not from the creation."""
+        """Increment the generation when the spec changes; a new CSIDriver has none."""
         super().prepare_update(new, old, context)
         generation = meta.generation(old) + (not same(new.get("spec"), old.get("spec")))
         if generation:
@@ -146,7 +146,7 @@ class CSINodeStrategy(DeclaredStrategy):
         new["status"] = {}
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
-        """A driver that is there stays as it is, but for how many volumes it can attach."""
+        """Reject changes to an existing driver entry, except for its allocatable volume count."""
         errors = super().validate_update(new, old)
         before = {driver.get("name"): driver for driver in items(old["spec"], "drivers")}
         for driver in items(new["spec"], "drivers"):

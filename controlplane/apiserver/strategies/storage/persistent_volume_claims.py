@@ -29,7 +29,7 @@ from podling.kube.objects.meta import Object
 
 STORAGE = "spec.resources.requests.storage"
 CLAIM, SNAPSHOT = ("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot")
-"""API group and kind of what any server can fill a volume from."""
+"""The API group and kind of the two data sources that every server supports."""
 
 _RESIZE_STATES = (
     "ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
@@ -66,7 +66,7 @@ def _source(field: str) -> Rule:
 
 
 def _validate_sources(spec: Object, path: str) -> list[FieldError]:
-    """`dataSource` is the older name of `dataSourceRef`."""
+    """Check that `dataSourceRef` agrees with its predecessor `dataSource`."""
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
     if source is None or reference is None:
         return []
@@ -88,7 +88,7 @@ def _amounts(amounts: Object, path: str) -> list[FieldError]:
 
 
 def _resource_keys(found: Object, path: str) -> list[FieldError]:
-    """Storage, or a resource of a vendor."""
+    """Check that each resource name is `storage` or a vendor's qualified name."""
     errors = []
     for name in found:
         is_native = "/" not in name or "kubernetes.io/" in name
@@ -164,7 +164,7 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
 
 
 def _validate_class_annotation(new: Object, old: Object) -> list[FieldError]:
-    """The annotation is as immutable as the field, which may take its place."""
+    """Reject changes to the storage class annotation, other than moving it into the field."""
     after, before = (meta.annotations(each).get(CLASS_ANNOTATION) for each in (new, old))
     is_moved = (
         old["spec"].get("storageClassName") is None
@@ -178,9 +178,9 @@ def _validate_class_annotation(new: Object, old: Object) -> list[FieldError]:
 
 
 def _agree_on_source(spec: Object, before: Object) -> None:
-    """Whichever of the two names was given sets the other.
+    """Fill in `dataSource` from `dataSourceRef`, or the reverse.
 
-    What the older name has always ignored, it still does.
+    Values that `dataSource` has always ignored are still ignored.
     """
     if value_at(spec, "dataSourceRef.namespace") and not before.get("dataSourceRef"):
         del spec["dataSourceRef"]  # The feature gate CrossNamespaceVolumeDataSource is disabled.
@@ -199,7 +199,7 @@ def _agree_on_source(spec: Object, before: Object) -> None:
 
 
 def _fixed(claim: Object, old: Object) -> Any:
-    """What of a claim's spec may not change in the place of `old`."""
+    """Return the immutable part of a claim's spec, for an update of `old`."""
     spec, before = copy.deepcopy(claim["spec"]), old["spec"]
     if not before.get("volumeName"):
         spec.pop("volumeName", None)
@@ -214,7 +214,7 @@ def _fixed(claim: Object, old: Object) -> Any:
 
 
 def _validate_smaller(new: Object, old: Object) -> list[FieldError]:
-    """An expansion that failed may be tried with less, but never less than there is."""
+    """Allow a smaller storage request, to retry a failed expansion, only above the capacity."""
     size, before = value_at(new, STORAGE), value_at(old, STORAGE)
     if size is None or before is None or quantity.parse(size) >= quantity.parse(before):
         return []

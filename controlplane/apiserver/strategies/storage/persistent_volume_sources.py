@@ -1,4 +1,4 @@
-"""What a PersistentVolume can be: one row for each type of volume.
+"""Validation of PersistentVolume sources, with one table row for each volume type.
 
 Source: kube-apiserver's `validate…PersistentVolumeSource`, texts included.
 """
@@ -50,7 +50,7 @@ _label = text(names.dns_label_errors)
 
 
 def driver_name(name: str, path: str) -> list[FieldError]:
-    """The name of a CSI driver, which may have capitals."""
+    """Validate the name of a CSI driver, which may contain uppercase letters."""
     errors = longest(63)(name, path)
     texts = names.dns_subdomain_errors(name.lower())
     return errors + [FieldError.invalid(path, name, error) for error in texts]
@@ -69,7 +69,10 @@ def _absolute(source: Object, path: str) -> list[FieldError]:
 
 
 def iscsi_rules(unknown_prefix: str) -> tuple[Rule, ...]:
-    """`unknown_prefix`: the error for a name that has none of the three forms."""
+    """Return the rules for an iSCSI source.
+
+    `unknown_prefix` is the error for a name that has none of the three iSCSI forms.
+    """
 
     def name(found: str, path: str) -> list[FieldError]:
         pattern = _INITIATORS.get(found[:3])
@@ -88,7 +91,7 @@ def iscsi_rules(unknown_prefix: str) -> tuple[Rule, ...]:
 
 
 def iscsi_length_errors(volume: Object, name: str) -> list[str]:
-    """The name of a volume and its portal make the name of an interface."""
+    """Check that the volume name plus the target portal is short enough for an interface name."""
     source = volume.get("iscsi") or {}
     if "initiatorName" not in source or len(f"{name}:{source.get('targetPortal')}") <= 64:
         return []
@@ -230,7 +233,7 @@ SOURCES: Mapping[str, tuple[Rule, ...]] = {
     "storageos": (*STORAGE_OS, _SECRET),
     "vsphereVolume": _needs("volumePath"),
 }  # fmt: skip
-"""Field of the spec -> rules for what it holds."""
+"""The validation rules for each volume source field of the spec."""
 
 DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     "azureDisk": {
@@ -246,7 +249,7 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
 def validate_source(
     spec: Object, path: str, sources: Mapping[str, tuple[Rule, ...]] = SOURCES
 ) -> list[FieldError]:
-    """A volume is of one of the types in `sources`."""
+    """Check that a volume has exactly one of the types in `sources`, and validate that source."""
     given = [field for field, found in spec.items() if field in sources and found is not None]
     if not given:
         return [FieldError.required(path, "must specify a volume type")]

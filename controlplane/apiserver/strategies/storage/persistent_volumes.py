@@ -59,7 +59,7 @@ _RECYCLING = (
 
 
 def validate_access_modes(spec: Object, path: str) -> list[FieldError]:
-    """Of a volume, or of a claim."""
+    """Validate the access modes of a PersistentVolume or claim."""
     modes, path = spec.get("accessModes") or (), f"{path}.accessModes"
     errors = [
         FieldError.not_supported(path, mode, ACCESS_MODES)
@@ -141,7 +141,7 @@ INLINE_RULES = (
     validate_source,
     _validate_inline_modes,
 )
-"""For the spec of a volume that a VolumeAttachment holds itself."""
+"""The rules for the inline volume spec of a VolumeAttachment."""
 
 
 class PersistentVolumeStrategy(DeclaredStrategy):
@@ -184,7 +184,7 @@ class PersistentVolumeStrategy(DeclaredStrategy):
         obj["status"] = {"phase": "Pending", "lastPhaseTransitionTime": since}
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
-        """Note when the phase changed, unless the client sets it."""
+        """Set `lastPhaseTransitionTime` when the phase changes, unless the client sets it."""
         super().prepare_status(new, old, context)
         status, before = section(new, "status"), old.get("status") or {}
         since = before.get("lastPhaseTransitionTime")
@@ -229,7 +229,7 @@ class PersistentVolumeStrategy(DeclaredStrategy):
 
 
 def _source(spec: Object, before: Object) -> Object:
-    """The volume itself. The secret for expanding it may be added once."""
+    """Return the immutable volume source, without a CSI expand secret that is being added."""
     source = {field: spec[field] for field in SOURCES if spec.get(field) is not None}
     if "csi" in source and not value_at(before, "csi.controllerExpandSecretRef"):
         source["csi"] = {**source["csi"], "controllerExpandSecretRef": None}

@@ -24,7 +24,7 @@ _TWICE = "exists in both matchLabelKeys and labelSelector"
 
 
 def validate_affinity(affinity: Object, path: str) -> list[FieldError]:
-    """A core/v1 Affinity."""
+    """Validate a core/v1 Affinity."""
     errors = _validate_node_affinity(affinity.get("nodeAffinity") or {}, f"{path}.nodeAffinity")
     for field in ("podAffinity", "podAntiAffinity"):
         rules = affinity.get(field) or {}
@@ -56,7 +56,7 @@ def _validate_node_affinity(rules: Object, path: str) -> list[FieldError]:
 
 
 def validate_node_selector(selector: Object, path: str) -> list[FieldError]:
-    """A core/v1 NodeSelector."""
+    """Validate a core/v1 NodeSelector."""
     terms, path = selector.get("nodeSelectorTerms") or (), f"{path}.nodeSelectorTerms"
     if not terms:
         return [FieldError.required(path, "must have at least one node selector term")]
@@ -68,7 +68,7 @@ def validate_node_selector(selector: Object, path: str) -> list[FieldError]:
 
 
 def _validate_node_term(term: Object, path: str, *, any_values: bool) -> list[FieldError]:
-    """`any_values`: also those that no label could have."""
+    """Validate a NodeSelectorTerm; `any_values` also accepts values that no label could have."""
     errors: list[FieldError] = []
     for index, expression in enumerate(term.get("matchExpressions") or ()):
         where = f"{path}.matchExpressions[{index}]"
@@ -87,7 +87,7 @@ def _validate_node_term(term: Object, path: str, *, any_values: bool) -> list[Fi
 
 
 def _validate_field(expression: Object, path: str) -> list[FieldError]:
-    """A node has one field to be selected by: its name."""
+    """Validate a `matchFields` requirement, which may select only by the node's name."""
     key, values = expression.get("key") or "", expression.get("values") or ()
     operator, errors = expression.get("operator") or "", []
     if operator not in ("In", "NotIn"):
@@ -106,7 +106,7 @@ def _validate_field(expression: Object, path: str) -> list[FieldError]:
 
 
 def _validate_pod_term(term: Object, path: str) -> list[FieldError]:
-    """A core/v1 PodAffinityTerm."""
+    """Validate a core/v1 PodAffinityTerm."""
     errors: list[FieldError] = []
     for field in ("labelSelector", "namespaceSelector"):
         errors += values_validation.label_selector(term.get(field) or {}, f"{path}.{field}")
@@ -139,7 +139,7 @@ def _validate_label_keys(term: Object, path: str) -> list[FieldError]:
 
 
 def _selected_keys(selector: Object | None) -> Counter[str]:
-    """How often a meta/v1 LabelSelector looks at each label."""
+    """Count how often each label key occurs in a meta/v1 LabelSelector."""
     keys = [one.get("key") for one in (selector or {}).get("matchExpressions") or ()]
     return Counter([*((selector or {}).get("matchLabels") or ()), *keys])
 
@@ -149,7 +149,7 @@ def _validate_label_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_spreading(constraints: Iterable[Object], path: str) -> list[FieldError]:
-    """The topologySpreadConstraints of a pod."""
+    """Validate the `topologySpreadConstraints` of a pod."""
     errors: list[FieldError] = []
     kinds = [(one.get("topologyKey") or "", one.get("whenUnsatisfiable")) for one in constraints]
     for index, constraint in enumerate(constraints):

@@ -32,7 +32,7 @@ def reason_errors(reason: str) -> list[str]:
 
 
 def conditions(field: str) -> Rule:
-    """A list of conditions, of each type at most one."""
+    """Return the rule for a list of meta/v1 Conditions, with at most one of each type."""
     rules = (
         each(
             field,

@@ -1,7 +1,7 @@
-"""IP addresses and networks in fields, as Kubernetes reads them.
+"""Parses and validates IP addresses and CIDRs as Kubernetes does.
 
-Fields older than these rules take any spelling that is unambiguous, and warn; newer ones take the
-canonical spelling alone. Source: apimachinery's `util/validation/ip.go`, texts included.
+Older fields accept any unambiguous spelling, with a warning; newer ones accept only the canonical
+spelling. Source: apimachinery's `util/validation/ip.go`, including its texts.
 """
 
 import re
@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import tex
 
 _OCTET = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 _CANONICAL_IPV4 = re.compile(rf"{_OCTET}(?:\.{_OCTET}){{3}}")
-"""Nearly all addresses; matching takes a tenth of the time of parsing."""
+"""Matches canonical IPv4 addresses, the common case, ten times faster than parsing."""
 _NO_ADDRESS = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 _NO_NETWORK = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
@@ -38,7 +38,7 @@ def parse_network(value: str) -> IPv4Network | IPv6Network | None:
 
 
 def address_errors(value: str) -> list[str]:
-    """What is wrong with an address that every program is to read alike."""
+    """Return the errors in an IP address that is invalid or ambiguous."""
     if _CANONICAL_IPV4.fullmatch(value):
         return []
     found = parse_address(value)
@@ -52,12 +52,12 @@ def address_errors(value: str) -> list[str]:
 
 
 def canonical_address_errors(value: str) -> list[str]:
-    """The same, but in the one spelling that RFC 5952 gives it."""
+    """Like `address_errors`, but also require the canonical spelling of RFC 5952."""
     return address_errors(value) or _spelling_errors(value, parse_address(value))
 
 
 def network_errors(value: str) -> list[str]:
-    """What is wrong with a CIDR value that every program is to read alike."""
+    """Return the errors in a CIDR that is invalid or ambiguous."""
     found = parse_network(value)
     if found is None:
         return [_NO_NETWORK]
@@ -105,7 +105,7 @@ def _is_mapped(found: IPv4Address | IPv6Address) -> bool:
 
 
 def _without_zeros(value: str) -> str:
-    """An IPv4 address whose numbers do not begin with zeros."""
+    """Remove the leading zeros from each number of an IPv4 address."""
     if ":" in value:
         return value
     return ".".join(

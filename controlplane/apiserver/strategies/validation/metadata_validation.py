@@ -21,11 +21,11 @@ ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 _STANDARD_FINALIZERS = ("kubernetes", ORPHAN, FOREGROUND)
 _STRICT_GROUPS = ("", "apps", "autoscaling", "batch", "networking.k8s.io", "storage.k8s.io")
-"""Groups in which every other finalizer needs a domain."""
+"""The API groups in which a non-standard finalizer must have a domain prefix."""
 
 
 def validate_metadata(obj: Object, kind: Kind, name_rule: NameRule) -> list[FieldError]:
-    """What is wrong with the metadata of an object of its own."""
+    """Validate the metadata of a top-level object, rather than a template."""
     errors = _validate_name(obj, name_rule)
     namespace = meta.namespace(obj)
     if not kind.namespaced:
@@ -46,7 +46,7 @@ def validate_metadata(obj: Object, kind: Kind, name_rule: NameRule) -> list[Fiel
 
 
 def validate_template_metadata(template: Object, path: str) -> list[FieldError]:
-    """Labels and annotations of a pod template; it has no name of its own."""
+    """Validate the labels and annotations of a pod template, which has no name of its own."""
     return [
         *validate_labels(meta.labels(template), f"{path}.labels"),
         *validate_annotations(meta.annotations(template), f"{path}.annotations"),
@@ -54,7 +54,7 @@ def validate_template_metadata(template: Object, path: str) -> list[FieldError]:
 
 
 def validate_claim_template_metadata(template: Object, path: str) -> list[FieldError]:
-    """The template of a claim at `path` has labels and annotations, and no other metadata."""
+    """Check that a claim template's metadata has only valid labels and annotations."""
     return validate_template_metadata(template, f"{path}.metadata") + [
         FieldError.forbidden(f"{path}.metadata.{field}", "cannot be set")
         for field, value in meta.metadata(template).items()
@@ -84,7 +84,7 @@ def validate_annotations(annotations: Mapping[str, str], path: str) -> list[Fiel
 
 
 def as_prefix(name: str) -> str:
-    """A generateName in the form that a name rule can check: its last dash is only a joint."""
+    """Replace the trailing dash of a `generateName`, so that it can be validated as a name."""
     return f"{name[:-1]}a" if name.endswith("-") else name
 
 

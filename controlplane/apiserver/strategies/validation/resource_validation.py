@@ -38,7 +38,7 @@ NameRule = Callable[[str, str], list[FieldError]]
 def validate_resources(
     resources: Object, path: str, claims: Collection[str] = ()
 ) -> list[FieldError]:
-    """A ResourceRequirements; `claims` are the names of the pod's resource claims."""
+    """Validate a ResourceRequirements; `claims` are the names of the pod's resource claims."""
     errors: list[FieldError] = []
     limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
     for field, amounts in (("limits", limits), ("requests", requests)):
@@ -54,7 +54,7 @@ def validate_resources(
 
 
 def validate_pod_level_resources(spec: Object, path: str) -> list[FieldError]:
-    """`spec.resources`, at `path`, covers what the containers have."""
+    """Validate `spec.resources`, at `path`, and check that it covers the containers' resources."""
     own = {field: spec["resources"].get(field) or {} for field in ("limits", "requests")}
     errors = validate_resources(own, path)
     for field, amounts in own.items():
@@ -78,7 +78,7 @@ def validate_pod_level_resources(spec: Object, path: str) -> list[FieldError]:
 
 
 def validate_amounts(amounts: Object, path: str, name_rule: NameRule) -> list[FieldError]:
-    """A map of resources to amounts."""
+    """Validate a map from resource names to quantities."""
     errors: list[FieldError] = []
     for resource, amount in amounts.items():
         where = f"{path}[{resource}]"
@@ -89,7 +89,7 @@ def validate_amounts(amounts: Object, path: str, name_rule: NameRule) -> list[Fi
 
 
 def validate_quantity(amount: Any, path: str) -> list[FieldError]:
-    """A quantity that is not negative."""
+    """Validate that a value is a non-negative quantity."""
     try:
         found = quantity.parse(amount)
     except ValueError as error:
@@ -98,7 +98,7 @@ def validate_quantity(amount: Any, path: str) -> list[FieldError]:
 
 
 def parsed(amount: Any) -> Quantity:
-    """The amount, or nothing if it is not a quantity, which `validate_quantity` reports."""
+    """Parse a quantity. An invalid one becomes zero, since `validate_quantity` reports it."""
     try:
         return quantity.parse(amount)
     except ValueError:
@@ -106,7 +106,7 @@ def parsed(amount: Any) -> Quantity:
 
 
 def any_resource(resource: str, path: str) -> list[FieldError]:
-    """The name of a resource."""
+    """Validate a resource name, which must be standard or fully qualified."""
     texts = names.qualified_name_errors(resource)
     if not texts and "/" not in resource and not _is_standard(resource, _STANDARD):
         texts = ["must be a standard resource type or fully qualified"]
@@ -114,7 +114,7 @@ def any_resource(resource: str, path: str) -> list[FieldError]:
 
 
 def container_resource(resource: str, path: str) -> list[FieldError]:
-    """What a container can request."""
+    """Validate the name of a resource that a container requests."""
     errors, text = any_resource(resource, path), ""
     if "/" not in resource:
         if resource not in CONTAINER_RESOURCES and not _is_huge_page(resource):
@@ -125,7 +125,7 @@ def container_resource(resource: str, path: str) -> list[FieldError]:
 
 
 def quota_resource(resource: str, path: str) -> list[FieldError]:
-    """What a ResourceQuota can limit."""
+    """Validate the name of a resource that a ResourceQuota limits."""
     errors = any_resource(resource, path)
     if "/" not in resource and not _is_standard(resource, QUOTA_RESOURCES):
         text = "must be a standard resource for quota"
@@ -147,7 +147,7 @@ def _is_huge_page(resource: str) -> bool:
 
 
 def _is_extended(resource: str) -> bool:
-    """An extended resource, such as `example.com/device`."""
+    """Return whether a resource is an extended one, such as `example.com/device`."""
     if "/" not in resource or _NATIVE in resource or resource.startswith("requests."):
         return False
     return not names.qualified_name_errors(f"requests.{resource}")
@@ -185,7 +185,7 @@ def _validate_pages(resource: str, amount: Any, path: str) -> list[FieldError]:
 def _validate_claims(
     claims: Collection[Object], path: str, known: Collection[str]
 ) -> list[FieldError]:
-    """References to the pod's resource claims, whole or single requests of them."""
+    """Validate a container's references to the pod's resource claims, or to their requests."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, claim in enumerate(claims):

@@ -1,4 +1,4 @@
-"""A vocabulary in which a kind says what is valid as data.
+"""Building blocks with which a kind declares its validation as data.
 
     RULES = (
         not_negative("replicas", "minReadySeconds"),
@@ -7,9 +7,9 @@
     )
     check(RULES, obj["spec"], "spec")
 
-A rule is handed an object and the path of that object. Fields are dotted paths below it. What is
-absent is an error to `required` and `one_of` only. What a rule cannot say is a function with the
-same signature, and stands among them.
+A rule is a function that takes an object and its path, and returns errors. Fields are dotted paths
+below that object. An absent field is an error only for `required` and `one_of`. Any function with
+the same signature can stand among the rules.
 """
 
 from collections.abc import Callable, Iterable
@@ -25,7 +25,7 @@ Rule = Callable[[Object, str], list[FieldError]]
 
 
 def check(rules: Iterable[Rule], obj: Object | None, path: str) -> list[FieldError]:
-    """What the rules say of an object; an absent one has no fields."""
+    """Apply the rules to an object, and return their errors. None counts as an empty object."""
     return [error for rule in rules for error in rule(obj or {}, path)]
 
 
@@ -45,7 +45,7 @@ def join(path: str, field: str) -> str:
 
 
 def not_negative(*fields: str) -> Rule:
-    """Numbers that are at least 0."""
+    """Return a rule that the numbers in these fields are at least 0."""
     return at_least(0, *fields)
 
 
@@ -64,7 +64,7 @@ def at_least(least: int, *fields: str) -> Rule:
 
 
 def required(field: str, detail: str = "") -> Rule:
-    """A value that is there and is not empty."""
+    """Return a rule that a field is present and not empty."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         empty = value_at(obj, field) in (None, "", [], {})
@@ -74,14 +74,14 @@ def required(field: str, detail: str = "") -> Rule:
 
 
 def forbidden(detail: str, *fields: str) -> Rule:
-    """Values that are absent or empty."""
+    """Return a rule that these fields are absent or empty."""
     return lambda obj, path: [
         FieldError.forbidden(join(path, field), detail) for field in fields if value_at(obj, field)
     ]
 
 
 def one_of(field: str, *choices: str) -> Rule:
-    """A text that is there and is one of these."""
+    """Return a rule that a field is present and holds one of the choices."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         if not value_at(obj, field):
@@ -92,7 +92,7 @@ def one_of(field: str, *choices: str) -> Rule:
 
 
 def maybe_one_of(field: str, *choices: str) -> Rule:
-    """A text that is one of these if it is there."""
+    """Return a rule that a field, if present, holds one of the choices."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         value = value_at(obj, field)
@@ -104,7 +104,7 @@ def maybe_one_of(field: str, *choices: str) -> Rule:
 
 
 def matches(field: str, check_text: Callable[[str], list[str]]) -> Rule:
-    """A text that one of `kube.objects.names`' checks finds nothing wrong with, if it is there."""
+    """Return a rule that a field, if present, passes a check from `kube.objects.names`."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         value = value_at(obj, field)
@@ -115,7 +115,7 @@ def matches(field: str, check_text: Callable[[str], list[str]]) -> Rule:
 
 
 def count_or_percent(*fields: str) -> Rule:
-    """IntOrStrings that are a number of pods, or a percentage of at most 100."""
+    """Return a rule that these IntOrString fields hold a pod count, or a percentage up to 100."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         errors = []
@@ -132,7 +132,7 @@ def count_or_percent(*fields: str) -> Rule:
 
 
 def selector(field: str) -> Rule:
-    """A meta/v1 LabelSelector."""
+    """Return a rule that a field holds a valid meta/v1 LabelSelector."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         return values_validation.label_selector(value_at(obj, field) or {}, join(path, field))
@@ -141,7 +141,7 @@ def selector(field: str) -> Rule:
 
 
 def not_above(limit: str, *fields: str, called: str = "") -> Rule:
-    """Counts that are at most the count in the field `limit`, which the text may name shorter."""
+    """Return a rule that these counts do not exceed the field `limit`, named `called` in errors."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         most = value_at(obj, limit) or 0
@@ -157,7 +157,7 @@ def not_above(limit: str, *fields: str, called: str = "") -> Rule:
 
 
 def under(field: str, *rules: Rule) -> Rule:
-    """Rules for the object in a field, if it is there."""
+    """Return a rule that applies the given rules to the object in a field, if it is present."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         value = value_at(obj, field)
@@ -167,7 +167,7 @@ def under(field: str, *rules: Rule) -> Rule:
 
 
 def each(field: str, *rules: Rule) -> Rule:
-    """Rules for every object in a list."""
+    """Return a rule that applies the given rules to every object in a list field."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         return [
@@ -180,7 +180,7 @@ def each(field: str, *rules: Rule) -> Rule:
 
 
 def immutable(new: Object, old: Object, fields: Iterable[str], path: str = "") -> list[FieldError]:
-    """Which of the fields are not what they were."""
+    """Return an error for each of the fields that differs between `old` and `new`."""
     return [
         FieldError.invalid(join(path, field), value_at(new, field), IMMUTABLE)
         for field in fields
@@ -189,7 +189,7 @@ def immutable(new: Object, old: Object, fields: Iterable[str], path: str = "") -
 
 
 def same(one: Any, other: Any) -> bool:
-    """Whether two values mean the same: an empty list or map is as good as none."""
+    """Return whether two values are equal, counting an empty list or map as absent."""
     return bool(_without_empty(one) == _without_empty(other))
 
 

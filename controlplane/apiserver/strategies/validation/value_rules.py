@@ -1,4 +1,4 @@
-"""More building blocks for `rules`: those that pass single values to a check.
+"""More building blocks for `rules`: those that apply checks to single values.
 
 value("port", port_number)
 values("topologyKeys", text(names.qualified_name_errors))
@@ -19,7 +19,7 @@ Check = Callable[[Any, str], list[FieldError]]
 
 
 def value(field: str, *checks: Check) -> Rule:
-    """A value, if it is there. An empty text is as good as none."""
+    """Return a rule that checks a field's value, unless it is absent or an empty string."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         found = value_at(obj, field)
@@ -31,7 +31,7 @@ def value(field: str, *checks: Check) -> Rule:
 
 
 def pointer(field: str, *checks: Check) -> Rule:
-    """A value, if it is there: in a field that is a pointer in Go, an empty text is one, too."""
+    """Like `value`, for a field that is a pointer in Go, so an empty string is checked too."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         found = value_at(obj, field)
@@ -43,7 +43,7 @@ def pointer(field: str, *checks: Check) -> Rule:
 
 
 def values(field: str, *checks: Check) -> Rule:
-    """Every value of a list."""
+    """Return a rule that checks every value in a list field."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         return [
@@ -57,9 +57,9 @@ def values(field: str, *checks: Check) -> Rule:
 
 
 def unique(field: str, key: str = "", *, at_key: bool = True) -> Rule:
-    """A list without duplicates, of values or of objects with a `key`.
+    """Return a rule that a list has no duplicate values, or no objects with the same `key`.
 
-    `at_key`: the path of a duplicate ends with the key.
+    With `at_key`, the error path of a duplicate ends with the key.
     """
 
     def rule(obj: Object, path: str) -> list[FieldError]:
@@ -80,40 +80,40 @@ def unique(field: str, key: str = "", *, at_key: bool = True) -> Rule:
 
 
 def text(name_errors: Callable[[str], list[str]]) -> Check:
-    """One of the checks of `kube.objects.names`."""
+    """Wrap a name check from `kube.objects.names` as a value check."""
     return lambda found, path: [
         FieldError.invalid(path, found, error) for error in name_errors(found)
     ]
 
 
 def not_empty(detail: str = "") -> Check:
-    """For a `pointer`, which may be absent."""
+    """Return a check that a value is not empty; use it with `pointer` for optional fields."""
     return lambda found, path: [] if found else [FieldError.required(path, detail)]
 
 
 def choice(*choices: str) -> Check:
-    """One of these."""
+    """Return a check that a value is one of the choices."""
     return lambda found, path: (
         [] if found in choices else [FieldError.not_supported(path, found, choices)]
     )
 
 
 def between(least: int, most: int, detail: str) -> Check:
-    """A number from `least` to `most`."""
+    """Return a check that a number is between `least` and `most`, inclusive."""
     return lambda found, path: (
         [] if least <= found <= most else [FieldError.invalid(path, found, detail)]
     )
 
 
 def longest(limit: int) -> Check:
-    """A text of at most `limit` bytes."""
+    """Return a check that a string has at most `limit` bytes."""
     return lambda found, path: (
         [FieldError.too_long(path, limit)] if len(found.encode()) > limit else []
     )
 
 
 def at_most(limit: int) -> Check:
-    """A list or map of at most `limit` items."""
+    """Return a check that a list or map has at most `limit` items."""
 
     def check(found: Collection[Any], path: str) -> list[FieldError]:
         return [FieldError.too_many(path, len(found), limit)] if len(found) > limit else []

@@ -21,7 +21,7 @@ _OPERATORS_WITHOUT_VALUES = ("Exists", "DoesNotExist")
 
 
 def not_negative(obj: Object, field: str, path: str) -> list[FieldError]:
-    """A number, if it is there, is at least 0."""
+    """Check that a number, if present, is at least 0."""
     value = obj.get(field)
     if value is not None and value < 0:
         return [FieldError.invalid(f"{path}.{field}", value, NOT_NEGATIVE)]
@@ -29,7 +29,7 @@ def not_negative(obj: Object, field: str, path: str) -> list[FieldError]:
 
 
 def one_of(obj: Object, field: str, choices: Collection[str], path: str) -> list[FieldError]:
-    """A text is there, and is one of `choices` (sorted)."""
+    """Check that a field is present and holds one of the sorted `choices`."""
     value = obj.get(field)
     if not value:
         return [FieldError.required(f"{path}.{field}")]
@@ -37,7 +37,7 @@ def one_of(obj: Object, field: str, choices: Collection[str], path: str) -> list
 
 
 def maybe_one_of(obj: Object, field: str, choices: Collection[str], path: str) -> list[FieldError]:
-    """A text, if it is there, is one of `choices` (sorted)."""
+    """Check that a field, if present, holds one of the sorted `choices`."""
     value = obj.get(field)
     if value and value not in choices:
         return [FieldError.not_supported(f"{path}.{field}", value, choices)]
@@ -49,7 +49,7 @@ def port_number(value: int, path: str) -> list[FieldError]:
 
 
 def port_number_or_name(value: Any, path: str) -> list[FieldError]:
-    """An IntOrString that names a container's port."""
+    """Validate an IntOrString that holds the number or name of a container port."""
     if isinstance(value, int):
         return port_number(value, path)
     return [FieldError.invalid(path, value, text) for text in names.port_name_errors(value or "")]
@@ -64,7 +64,7 @@ def required_dns_label(value: str, path: str) -> list[FieldError]:
 
 
 def count_or_percent(value: Any, path: str) -> list[FieldError]:
-    """An IntOrString that is a count of pods or a percentage of them."""
+    """Validate an IntOrString that holds a pod count or a percentage."""
     if isinstance(value, int):
         return [FieldError.invalid(path, value, NOT_NEGATIVE)] if value < 0 else []
     if not _PERCENT.fullmatch(str(value)):
@@ -80,7 +80,7 @@ def percent(value: Any) -> int | None:
 
 
 def label_selector(selector: Object, path: str) -> list[FieldError]:
-    """A meta/v1 LabelSelector."""
+    """Validate a meta/v1 LabelSelector."""
     errors = []
     for key, value in (selector.get("matchLabels") or {}).items():
         where = f"{path}.matchLabels"
@@ -108,7 +108,7 @@ def _expression(expression: Object, path: str) -> list[FieldError]:
 
 
 def selector_operator(expression: Object, path: str) -> list[FieldError]:
-    """Operator and number of values of a label selector's requirement."""
+    """Validate the operator and the number of values in a label selector requirement."""
     operator, values = expression.get("operator") or "", expression.get("values")
     if operator in _OPERATORS_WITH_VALUES:
         if not values:
@@ -125,7 +125,7 @@ def selector_operator(expression: Object, path: str) -> list[FieldError]:
 
 
 def selector_values(expression: Object, path: str) -> list[FieldError]:
-    """What the requirement compares with can be the value of a label."""
+    """Check that the values in a selector requirement are valid label values."""
     return [
         FieldError.invalid(f"{path}.values[{index}]", value, text)
         for index, value in enumerate(expression.get("values") or ())
