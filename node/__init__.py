@@ -1,4 +1,6 @@
-"""The node: `runtime` runs pods as processes behind CRI, `kubelet` is the node agent.
+"""The components of a node: the `kubelet`, and the `runtime` that runs pods as processes.
 
-The two meet on a CRI socket and never import each other. `runtime` knows nothing of Kubernetes.
+The two communicate only through CRI, and never import each other. `runtime` knows nothing of
+Kubernetes. `images` pulls and stores container images, and `network` provides pod addresses and
+connectivity.
 """

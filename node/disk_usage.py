@@ -1,4 +1,4 @@
-"""The disk space that directories take, as du(1) counts it, for the kubelet and the runtime."""
+"""Measures the disk usage of directories as du(1) does, for the kubelet and the runtime."""
 
 import asyncio
 import contextlib
@@ -10,25 +10,25 @@ from typing import NamedTuple
 from podling.aiokit import file_trees
 
 SECONDS_PER_INODE = 0.001
-"""For which a result is reused: about a hundred times as long as it took to get."""
+"""Seconds per inode for which a result is cached: about a hundred times the cost of the walk."""
 SECONDS_MAX = 60.0
 
 
 class DiskUsage(NamedTuple):
     size: int = 0
-    """Bytes."""
+    """The disk space in bytes."""
     inodes: int = 0
 
 
 class DiskMeter:
-    """Walks directories beside the event loop; small ones each time, large ones seldom."""
+    """Measures directories in a thread, and caches each result for longer the larger it is."""
 
     def __init__(self) -> None:
         self._known: dict[Path, tuple[float, DiskUsage]] = {}
         self._walking = asyncio.Lock()
 
     async def measure(self, directories: Iterable[Path]) -> dict[Path, DiskUsage]:
-        """Zeros for those that do not exist."""
+        """Return the disk usage of each directory; a missing one has zero."""
         loop, wanted = asyncio.get_running_loop(), list(directories)
         async with self._walking:
             now = loop.time()
@@ -41,7 +41,9 @@ class DiskMeter:
 
 
 def walk(directory: Path) -> DiskUsage:
-    """What is below `directory` on its own file system. Follows no link below it; blocks."""
+    """Return the usage below `directory` on its own file system, without following links.
+    Blocks.
+    """
     sizes: dict[int, int] = {}  # By inode: hard links count once.
     with contextlib.suppress(OSError):  # Containers change what is there meanwhile.
         for entry in file_trees.walk(directory):

@@ -1,8 +1,8 @@
-"""A gRPC channel to a servicer of the same process: no socket, no thread, nothing encoded.
+"""A gRPC channel to a servicer in the same process, without sockets, threads or encoding.
 
-It has what generated stubs need for calls with one request, and so works on virtual time.
-Messages are handed over, not copied. Through a socket, a kubelet's calls to the runtime beside it
-take a third of the CPU time that they need to start a pod.
+It supports the unary-request calls of generated stubs, and works on virtual time. Messages are
+passed by reference. Over a socket, the kubelet's calls to its runtime would take a third of the CPU
+time that is needed to start a pod.
 """
 
 import asyncio
@@ -73,25 +73,27 @@ class _StreamMethod:
 
 
 class _Context:
-    """The servicer's end of a call."""
+    """The `context` argument that a servicer method gets."""
 
     async def abort(self, code: grpc.StatusCode, details: str) -> NoReturn:
         raise grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details)
 
     def set_code(self, code: grpc.StatusCode) -> None:
-        """Generated servicers call this before they raise NotImplementedError."""
+        """Accept the status code that generated servicers set before raising
+        NotImplementedError.
+        """
 
     def set_details(self, details: str) -> None:
-        """As `set_code`."""
+        """Accept the details that generated servicers set before raising NotImplementedError."""
 
 
 class _Stream(_Context):
-    """Both ends of a call with many responses."""
+    """A server-streaming call: the servicer's context and the client's iterator in one."""
 
     def __init__(self, method: _StreamMethod, request: object) -> None:
         self._opened = asyncio.Event()
         self._responses: asyncio.Queue[object] = asyncio.Queue()
-        """The last one is the exception that ends the iteration."""
+        """The queued responses; the last item is the exception that ends the iteration."""
         self._task = method.channel.streams.spawn(self._serve(method, request), name=method.path)
 
     async def _serve(self, method: _StreamMethod, request: object) -> None:

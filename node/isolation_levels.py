@@ -13,7 +13,7 @@ PROCESS: Final = "process"
 SANDBOXED: Final = "sandboxed"
 CONTAINER: Final = "container"
 LEVELS: Final = (PROCESS, SANDBOXED, CONTAINER)
-"""From the weakest to the strongest."""
+"""The isolation levels, from the weakest to the strongest."""
 
 
 class Feature(enum.StrEnum):
@@ -24,18 +24,18 @@ class Feature(enum.StrEnum):
     USER_IDS = enum.auto()
     SUPPLEMENTAL_GROUPS = enum.auto()
     PRIVILEGES = enum.auto()
-    """Privileged containers and added capabilities."""
+    """Support for privileged containers and added capabilities."""
     MOUNT_PROPAGATION = enum.auto()
     IPC_SYSCTLS = enum.auto()
     NETWORK_NAMESPACE = enum.auto()
     OWN_PORTS = enum.auto()
-    """A server that binds all addresses gets the pod's, by a namespace or by redirection."""
+    """A server that binds all addresses gets only the pod's, by a namespace or by redirection."""
     SCTP = enum.auto()
-    """As the protocol of a host port."""
+    """Support for SCTP as the protocol of a host port."""
     USER_NAMESPACE = enum.auto()
     SECCOMP = enum.auto()
     SECURITY_MODULES = enum.auto()
-    """AppArmor and SELinux."""
+    """Support for AppArmor and SELinux."""
     CPU_LIMITS = enum.auto()
     MEMORY_LIMITS = enum.auto()
 
@@ -46,7 +46,7 @@ MASKED_PATHS: Final = (
     "/proc/timer_stats", "/sys/devices/virtual/powercap", "/sys/firmware",
 )  # fmt: skip
 READ_ONLY_PATHS: Final = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
-"""With MASKED_PATHS, what `procMount: Default` means."""
+"""The paths that `procMount: Default` makes read-only; it also masks MASKED_PATHS."""
 
 
 def default_level(available: Collection[str]) -> str:
@@ -55,5 +55,5 @@ def default_level(available: Collection[str]) -> str:
 
 
 def sysctl_feature(name: str) -> Feature:
-    """What it takes to set this kernel parameter for one pod."""
+    """Return the feature that is needed to set this sysctl for one pod."""
     return Feature.NETWORK_NAMESPACE if name.startswith("net") else Feature.IPC_SYSCTLS

@@ -1,6 +1,7 @@
-"""What the shim has seen pods listen on, for the agent, which announces it to other machines.
+"""Records of the ports that the shim saw pods listen on, for announcing them to other machines.
 
-Each record is a symbolic link in the shim's state: written at once, and read by one system call.
+Each record is a symlink in the shim's state directory, so it is written atomically and read with
+one system call.
 """
 
 import contextlib
@@ -13,19 +14,23 @@ NOT_REDIRECTED = "not-redirected"
 
 
 class ListenRecords:
-    """Of TCP sockets. A record that cannot be written is missing, which costs no pod its socket."""
+    """The records of pods' listening TCP sockets. A failed write does not affect the socket."""
 
     def __init__(self, shim_state: Path) -> None:
         self._folder = shim_state / "listeners"
 
     def reset(self, *, redirected: bool) -> None:
-        """For a new shim; `redirected`: whether it sees the calls of pods at all."""
+        """Clear the records for a new shim; `redirected` says whether it intercepts socket
+        calls.
+        """
         shutil.rmtree(self._folder, ignore_errors=True)
         if not redirected:
             self._write(NOT_REDIRECTED, "true")
 
     def add(self, pod: str, inode: int, wildcard_port: int) -> None:
-        """A socket of the pod listens now; `wildcard_port` is 0 unless it is on all addresses."""
+        """Record a pod's new listening socket; `wildcard_port` is 0 unless it binds all
+        addresses.
+        """
         if wildcard_port:
             self._write(str(wildcard_port), f"{inode} {pod}")
         self._write(LATEST, str(inode))
@@ -36,11 +41,13 @@ class ListenRecords:
 
     @property
     def latest(self) -> str:
-        """Changes with each `add`."""
+        """A value that changes with each `add`."""
         return self._read(LATEST)
 
     def owner(self, port: int, inode: int) -> str:
-        """The pod that this socket on all addresses belongs to; empty if it is the machine's."""
+        """Return the pod that owns a socket bound to all addresses, or "" if it is the
+        machine's.
+        """
         recorded, _, pod = self._read(str(port)).partition(" ")
         return pod if recorded == str(inode) else ""
 

@@ -1,11 +1,11 @@
-"""Container images on this machine: fetched from registries, kept as an OCI image layout.
+"""Container images on this machine: pulled from registries, and stored as an OCI image layout.
 
-references    the grammar of image names                                     (pure)
-descriptors   manifests, indexes and configurations as the OCI specifies them (pure)
-pulling       from a name to an image in the store; `unfinished_pulls`: what lets it resume
-registry      the client of the OCI distribution API; `registry_http`: its requests
-layers        a layer's archive -> a folder that overlayfs understands; `overlay` reads such folders
-image_store   names -> images, and what belongs to them on disk
-mapped_images what `podling image map` says of a name                        (pure)
-archives      `docker save` archives and OCI layouts, in and out
+references     parses image names (pure)
+descriptors    parses OCI manifests, indexes and configurations (pure)
+pulling        pulls an image into the store; `unfinished_pulls` lets it resume
+registry       the client of the OCI distribution API; `registry_http` sends its requests
+layers         unpacks a layer into a directory for overlayfs; `overlay` reads those
+image_store    maps names to images, and manages their files
+mapped_images  the commands that `podling image map` assigns to names (pure)
+archives       imports and exports `docker save` archives and OCI layouts
 """

@@ -1,8 +1,8 @@
-"""Images as files: what `docker save`, `podman save`, `skopeo copy` and `podling image save` write.
+"""Imports and exports image archives, as written by `docker save`, `podman save` or skopeo.
 
-Two formats are read, as a tar archive (also compressed) or as a folder: the OCI image
-layout, and the older one of Docker, whose `manifest.json` names plain tar files. What is written
-is an OCI layout with such a `manifest.json` beside it, so that every engine can load it.
+Two formats are read, from a tar archive (optionally compressed) or a directory: the OCI image
+layout, and Docker's older format, whose `manifest.json` names plain tar files. Exports are OCI
+layouts with such a `manifest.json` added, so that every engine can load them.
 """
 
 import hashlib
@@ -23,15 +23,15 @@ from podling.node.images.image_store import NAME, Image, ImageStore
 from podling.node.images.references import Reference
 
 FULL_NAMES: Final = ("io.containerd.image.name", NAME)
-"""Annotations that may hold a name, the better one first."""
+"""The annotations that may hold an image's name, in order of preference."""
 _TAG = re.compile(r"latest|v?[0-9][\w.-]*")
-"""A name in a layout that is only a tag, as skopeo and umoci write them."""
+"""Matches a name that is only a tag, as skopeo and umoci write it into a layout."""
 
 
 def load(store: ImageStore, source: Path, name: str = "") -> list[Image]:
-    """Add all images of an archive or folder. Raises InvalidImage and OSError.
+    """Import all images of an archive or directory. Raises InvalidImage and OSError.
 
-    `name` is for an image that brings none. One that brings only a tag is named after the file.
+    `name` is used for an image that has none. One that has only a tag is named after the file.
     """
     repository = source.resolve().name.partition(".")[0].lower()
     if source.is_dir():
@@ -74,7 +74,7 @@ def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
 
 
 def _extract(source: Path, folder: Path) -> None:
-    """Only regular files are made, so that no name can lead outside the folder."""
+    """Extract an archive, creating only regular files so that no name can escape the directory."""
     links: dict[overlay.Parts, str] = {}
     with (
         source.open("rb") as file,
@@ -112,7 +112,7 @@ def _load(store: ImageStore, folder: Path, name: str, repository: str) -> Iterat
 
 
 def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -> Iterator[Image]:
-    """Entries that share a name are the platforms of one image."""
+    """Import the images of an OCI layout. Entries that share a name are platforms of one image."""
     named: dict[str, list[dict[str, Any]]] = {}
     for entry in descriptors.entries(descriptors.read_json((folder / "index.json").read_bytes())):
         annotations = entry.get("annotations") or {}
@@ -134,7 +134,7 @@ def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -
 
 
 def _read_manifest(folder: Path, found: Descriptor) -> bytes:
-    """The manifest for this machine that an entry leads to."""
+    """Follow nested indexes to the manifest for this machine's platform, and return its content."""
     for _ in range(descriptors.NESTING_LIMIT):
         if found.media_type in descriptors.INDEXES:
             index = descriptors.read_json((folder / _path(found.digest)).read_bytes())
@@ -143,7 +143,7 @@ def _read_manifest(folder: Path, found: Descriptor) -> bytes:
 
 
 def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]:
-    """Its layers are named by files; a manifest with their digests has to be made."""
+    """Import an archive in Docker's older format, building a manifest with the layers' digests."""
     for entry in json.loads((folder / "manifest.json").read_bytes()):
         config = _inside(folder, entry["Config"]).read_bytes()
         copied = []

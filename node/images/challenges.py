@@ -7,7 +7,7 @@ _ITEM = re.compile(r'([\w.+/~-]+)(?:\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s,]*)))?')
 
 
 def parse(headers: Iterable[str]) -> dict[str, dict[str, str]]:
-    """The parameters of each scheme; a header may hold several. Names are in lower case."""
+    """Return the parameters of each authentication scheme, with lowercase names."""
     schemes: dict[str, dict[str, str]] = {}
     for header in headers:
         parameters: dict[str, str] = {}

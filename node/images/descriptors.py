@@ -1,7 +1,7 @@
-"""Manifests, indexes and configurations of images. Pure.
+"""Parses the manifests, indexes and configurations of images. Pure.
 
-The OCI image specification and Docker's image manifest version 2, schema 2, differ in media types
-only. Sizes are bytes, digests `sha256:` and 64 hexadecimal digits.
+The OCI image specification and Docker's manifest version 2, schema 2, differ only in media types.
+Sizes are in bytes, and digests are `sha256:` followed by 64 hexadecimal digits.
 """
 
 import hashlib
@@ -24,27 +24,27 @@ MANIFESTS: Final = frozenset({MANIFEST, DOCKER_MANIFEST})
 ARCHITECTURES: Final = {
     "x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "armv6l": "arm", "i686": "386",
 }  # fmt: skip
-"""uname's names to Go's, where they differ."""
+"""Go's architecture name for each uname machine name that differs from it."""
 VARIANTS: Final = {
     "x86_64": ("", "v1", "v2", "v3", "v4"),
     "aarch64": ("", "v8", "v8.0", "v8.1", "v8.2", "v9"),
     "armv7l": ("v7", "", "v6", "v5"),
     "armv6l": ("v6", "v5", ""),
 }
-"""The variants to take on each machine, the best first: the one that is surest to run."""
+"""The acceptable CPU variants for each machine, the most compatible first."""
 NESTING_LIMIT: Final = 8
-"""Indexes on the way to one manifest."""
+"""The most nested indexes that are followed to reach a manifest."""
 _REFERRERS: Final = frozenset({"io.containerd.manifest.subject", "vnd.docker.reference.type"})
-"""Annotations of entries that are about an image instead of being one."""
+"""The annotations that mark an index entry as metadata about an image, such as a signature."""
 
 
 class InvalidImage(ValueError):
-    """What was received is no image that can run here; the text says why."""
+    """An image is malformed or cannot run on this machine; the message says why."""
 
 
 @dataclass(frozen=True, slots=True)
 class Descriptor:
-    """Content by its digest."""
+    """An OCI descriptor: the media type, digest and size of a blob."""
 
     media_type: str
     digest: str
@@ -55,18 +55,18 @@ class Descriptor:
 class Manifest:
     config: Descriptor
     layers: tuple[Descriptor, ...]
-    """The lowest first."""
+    """The image's layers, the lowest first."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImageConfig:
-    """What an image says about its containers."""
+    """The default command, environment, user and other settings in an image's configuration."""
 
     entrypoint: tuple[str, ...]
     command: tuple[str, ...]
     environment: Mapping[str, str]
     user: str
-    """`name`, `uid`, `uid:gid` or `name:group`; empty: root."""
+    """The user as `name`, `uid`, `uid:gid` or `name:group`; empty means root."""
     working_directory: str
     stop_signal: str
     volumes: tuple[str, ...]
@@ -76,12 +76,12 @@ class ImageConfig:
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Who the processes of a container are."""
+    """The user and groups that a container's processes run as."""
 
     uid: int = 0
     gid: int = 0
     groups: tuple[int, ...] = ()
-    """Further ones that /etc/group has for the user."""
+    """The user's supplementary groups from /etc/group."""
     home: str = "/"
 
 
@@ -90,7 +90,7 @@ def digest_of(content: bytes) -> str:
 
 
 def chain_ids(diff_ids: Sequence[str]) -> list[str]:
-    """A name for each layer together with all below it."""
+    """Return the OCI chain ID of each layer, which identifies it together with all below it."""
     chain: list[str] = []
     for diff_id in diff_ids:
         chain.append(digest_of(f"{chain[-1]} {diff_id}".encode()) if chain else diff_id)
@@ -98,12 +98,12 @@ def chain_ids(diff_ids: Sequence[str]) -> list[str]:
 
 
 def media_type(document: Mapping[str, Any]) -> str:
-    """What a manifest or index says it is; those of the OCI may leave it out."""
+    """Return the media type of a manifest or index, inferring it if the document omits it."""
     return str(document.get("mediaType") or (INDEX if "manifests" in document else MANIFEST))
 
 
 def descriptor(fields: Any) -> Descriptor:
-    """Raises InvalidImage."""
+    """Parse a descriptor from JSON fields. Raises InvalidImage."""
     try:
         return Descriptor(str(fields["mediaType"]), str(fields["digest"]), int(fields["size"]))
     except (KeyError, TypeError, ValueError) as error:
@@ -116,7 +116,7 @@ def describe(content: bytes) -> Descriptor:
 
 
 def manifest(content: bytes) -> Manifest:
-    """Raises InvalidImage."""
+    """Parse an image manifest. Raises InvalidImage."""
     document = read_json(content)
     if media_type(document) not in MANIFESTS:
         raise InvalidImage(f"{media_type(document)} is not supported")
@@ -125,7 +125,7 @@ def manifest(content: bytes) -> Manifest:
 
 
 def for_this_machine(index: Mapping[str, Any], machine: str = "") -> Descriptor:
-    """The best entry for Linux on this processor. Raises InvalidImage if there is none.
+    """Return the index entry that best fits Linux on this CPU. Raises InvalidImage if none does.
 
     An entry without a platform, which is often another index, is taken only if no other fits.
     """
@@ -164,7 +164,7 @@ def _is_entry(entry: Any) -> bool:
 
 
 def image_config(content: bytes) -> ImageConfig:
-    """Raises InvalidImage."""
+    """Parse an image configuration. Raises InvalidImage."""
     document = read_json(content)
     settings = document.get("config") or {}
     try:
@@ -184,14 +184,16 @@ def image_config(content: bytes) -> ImageConfig:
 
 
 def _diff_ids(given: Sequence[str]) -> tuple[str, ...]:
-    """They become paths, and a container without layers would run on the node's files."""
+    """Validate `rootfs.diff_ids`: they become paths, and without any a container would run on the
+    node's own files.
+    """
     if not given or not all(re.fullmatch("sha256:[0-9a-f]{64}", str(each)) for each in given):
         raise InvalidImage("rootfs.diff_ids must be one or more SHA-256 digests")
     return tuple(given)
 
 
 def read_json(content: bytes) -> dict[str, Any]:
-    """Raises InvalidImage."""
+    """Parse a JSON object. Raises InvalidImage."""
     try:
         document = json.loads(content)
     except ValueError as error:

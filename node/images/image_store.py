@@ -1,14 +1,14 @@
-"""The images of one machine, in one folder that all its nodes share.
+"""The images of one machine, in one directory that all its nodes share.
 
-The folder is an OCI image layout, so other tools read it too, with unpacked layers beside it:
+The directory is an OCI image layout, which other tools can read, with unpacked layers added:
 
-    oci-layout  index.json  blobs/sha256/…     as the OCI image specification says
-    layers/<chain id>/                         a layer over those below it, ready for overlayfs
-    holders/                                   what keeps an image that has no name any more
+    oci-layout  index.json  blobs/sha256/…     as in the OCI image specification
+    layers/<chain id>/                         an unpacked layer, ready for overlayfs
+    holders/                                   keep images that are in use but have no name
     ingest/  found/                            see `unfinished_pulls`
 
-Names stand in `index.json`. Several processes may write at once: blobs and layers are written
-beside and renamed, the index is changed under a lock.
+Names are in `index.json`. Several processes may write at once: blobs and layers are written under a
+temporary name and renamed, and the index is changed under a lock.
 """
 
 import contextlib
@@ -29,35 +29,41 @@ from podling.node.images.descriptors import Descriptor, ImageConfig, InvalidImag
 from podling.node.images.references import Reference
 
 NAME: Final = "org.opencontainers.image.ref.name"
-"""The annotation in which a layout keeps names; ours are complete ones."""
+"""The annotation that holds an image's name in an OCI layout; Podling writes complete names."""
 
 PINNED: Final = "io.cri-containerd.pinned"
 
 INDEXES: Final = "io.podling.image.indexes"
-"""The digests of the indexes that led from a name to its manifest, the outermost first."""
+"""The annotation with the digests of the indexes between a name and its manifest, outermost
+first.
+"""
 
 INGEST: Final = "ingest"
 
 FOLDER_NAME: Final = 16
-"""Characters of a chain id that name a layer's folder: an overlay mount takes 4 KiB of names."""
+"""The length of the chain ID prefix that names a layer's directory. It is short because the options
+of an overlay mount are limited to 4 KiB.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image that can be run."""
+    """An unpacked image in the store, ready to run."""
 
     id: str
-    """The digest of its configuration, as container engines name images."""
+    """The image ID: the digest of its configuration, as in other container engines."""
     names: tuple[str, ...]
-    """Complete references: by tag, or by the digest that it was pulled with."""
+    """The image's complete references, by tag or by the digest that it was pulled with."""
     manifest: Descriptor
     config: ImageConfig
     size: int
-    """Bytes, compressed."""
+    """The compressed size in bytes."""
     layers: tuple[Path, ...]
     """The unpacked layers, the highest first."""
     pinned: bool = False
-    """It was loaded from a file and cannot be pulled again, so no kubelet collects it."""
+    """Whether the image was loaded from a file. It cannot be pulled again, so it is never
+    collected.
+    """
     index_digests: Mapping[str, str] = field(default_factory=dict, hash=False)
     """For each name that the registry resolved to an index, the digest of that index."""
 
@@ -67,14 +73,16 @@ class Image:
 
     @property
     def digests(self) -> tuple[str, ...]:
-        """The repositories it is known in, by the digests of its indexes and of its manifest."""
+        """Return the image's `repository@digest` names, by the digests of its indexes and
+        manifest.
+        """
         found = [*map(references.parse, self.names)]
         own = {str(each.at(each.digest or self.manifest.digest)) for each in found}
         resolved = {self._resolved(each) for each in found}
         return (*sorted(resolved), *sorted(own - resolved))
 
     def repo_digest(self, name: str) -> str:
-        """`repository@digest` that pulls again what `name` meant; the id of a loaded image."""
+        """Return the `repository@digest` that `name` resolved to, or the ID of a loaded image."""
         if self.pinned or not self.names:
             return self.id
         with contextlib.suppress(references.InvalidReference):
@@ -89,15 +97,15 @@ class Image:
 
 
 class ImageStore:
-    """A folder with images; it is made when the first one comes."""
+    """The image store of a machine. Its directory is created when the first image is added."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._listed: tuple[bytes, list[Image]] = b"", []
-        """The index as last read, and what it names: blobs never change."""
+        """The last read index and its images, which can be cached because blobs never change."""
 
     def images(self) -> list[Image]:
-        """All of them, each once whatever its names."""
+        """Return all images, each once however many names it has."""
         index, (known, images) = self._index_bytes(), self._listed
         if index == known:
             return [*images]
@@ -123,7 +131,7 @@ class ImageStore:
         return images
 
     def find(self, text: str) -> Image | None:
-        """By name, by digest in a repository, or by id, with or without `sha256:`."""
+        """Find an image by name, by `repository@digest`, or by ID with or without `sha256:`."""
         images = self.images()
         for image in images:
             if text.removeprefix("sha256:") == image.id.removeprefix("sha256:"):
@@ -144,10 +152,10 @@ class ImageStore:
         pinned: bool = False,
         indexes: Sequence[str] = (),
     ) -> Image:
-        """Let a name mean an image whose blobs are here; unpacks it first.
+        """Unpack an image whose blobs are in the store, and give it a name.
 
-        `indexes` are the digests of the blobs that led to the manifest, the outermost first.
-        Raises InvalidImage and OSError; then nothing changes.
+        `indexes` are the digests of the indexes that led to the manifest, the outermost first.
+        Raises InvalidImage and OSError, and then changes nothing.
         """
         # A digest may be that of an index, and says nothing of what the tag beside it means.
         name = str(reference.at(reference.digest) if reference.digest else reference)
@@ -161,13 +169,15 @@ class ImageStore:
         return replace(image, index_digests={name: indexes[0]} if indexes else {})
 
     def remove(self, image: Image) -> None:
-        """Forget an image with all its names, and remove what no other one needs."""
+        """Remove an image with all its names, and the blobs and layers that no other image
+        needs.
+        """
         with self._changing() as entries:
             entries[:] = [entry for entry in entries if entry["digest"] != image.manifest.digest]
             self._collect(entries)
 
     def untag(self, image: Image, name: str) -> None:
-        """Take one name away; with its last one an image goes."""
+        """Remove one name of an image, and the image itself if that was its last name."""
         with self._changing() as entries:
             entries[:] = [entry for entry in entries if entry["annotations"][NAME] != name]
             self._collect(entries)
@@ -180,7 +190,7 @@ class ImageStore:
 
     @contextlib.contextmanager
     def fetching(self) -> Iterator[None]:
-        """Blobs that come in meanwhile stay, though no image has them yet."""
+        """Protect newly downloaded blobs from garbage collection until the context is left."""
         self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         with (self.folder / ".fetching").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_SH)
@@ -226,7 +236,7 @@ class ImageStore:
         return digest
 
     def usage(self) -> tuple[int, int]:
-        """Bytes and inodes of all that is here."""
+        """Return the bytes and inodes that the whole store uses."""
         return disk_usage.walk(self.folder)
 
     # Layers.
@@ -248,7 +258,7 @@ class ImageStore:
                     layers.unpack(archive, new, folders[:number][::-1], diff_id)
 
     def _layer_folders(self, diff_ids: Sequence[str]) -> list[Path]:
-        """The lowest first."""
+        """Return the directories of an image's unpacked layers, the lowest first."""
         return [
             self.folder / "layers" / chain_id.removeprefix("sha256:")[:FOLDER_NAME]
             for chain_id in descriptors.chain_ids(diff_ids)
@@ -256,7 +266,9 @@ class ImageStore:
 
     @contextlib.contextmanager
     def _new(self, folder: Path) -> Iterator[Path]:
-        """A folder to fill, which then takes its name; another process may have been quicker."""
+        """Yield a temporary directory to fill, then rename it to `folder` unless another process
+        won.
+        """
         # Closed to other users: layers hold setuid programs and devices.
         folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         beside = Path(tempfile.mkdtemp(prefix=".new-", dir=folder.parent))
@@ -294,7 +306,7 @@ class ImageStore:
 
     @contextlib.contextmanager
     def _changing(self) -> Iterator[list[dict[str, Any]]]:
-        """The index's entries, to be changed; written when the block ends."""
+        """Lock the index and yield its entries for modification; they are written on exit."""
         self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         with (self.folder / ".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)

@@ -1,8 +1,8 @@
-"""From a layer's archive to a folder that overlayfs stacks on those below it.
+"""Unpacks a layer archive into a directory that overlayfs can stack on lower layers.
 
-An archive says that a file of a lower layer is gone by an entry `.wh.NAME`, and that a folder hides
-what lower ones have in it by `.wh..wh..opq`; overlayfs wants a character device 0/0 and an extended
-attribute. An archive is not trusted: nothing is ever written outside the folder.
+An archive marks a deleted file with an entry `.wh.NAME`, and an opaque directory with
+`.wh..wh..opq`. Overlayfs needs a character device 0/0 and an extended attribute instead. Archives
+are untrusted: nothing is ever written outside the target directory.
 """
 
 import contextlib
@@ -41,11 +41,11 @@ SIZE_LIMIT: Final = 4 << 30
 RATIO_LIMIT: Final = 100
 """A layer may unpack to SIZE_LIMIT bytes, or to this many times its archive if that is more."""
 ENTRY_SIZE: Final = 4096
-"""Bytes that an entry counts for besides its content."""
+"""The bytes that each archive entry counts against the size limit, besides its content."""
 HEADER_LIMIT: Final = 4 << 20
-"""Bytes between the contents of two entries, which `tarfile` holds in memory."""
+"""The most header bytes between the contents of two entries, which `tarfile` holds in memory."""
 FREE_BYTES, FREE_INODES = 256 << 20, 4000
-"""What images leave of their disk: more than the default thresholds of eviction."""
+"""The disk space and inodes that images must leave free: above the default eviction thresholds."""
 
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
 DAMAGED = tarfile.TarError, EOFError, RecursionError, gzip.BadGzipFile, zlib.error, zstd.ZstdError
@@ -53,10 +53,10 @@ _ATTRIBUTE = "SCHILY.xattr."
 
 
 def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str) -> None:
-    """Fill the empty `folder` with a layer that lies over the folders `below`, the highest first.
+    """Unpack a layer into the empty `folder`, above the layers `below` (the highest first).
 
-    `archive` is a tar file, plain or compressed by gzip or zstd. Raises InvalidImage, also if its
-    content is too large or has another digest than `diff_id`, and OSError.
+    `archive` is a tar file, plain or compressed with gzip or zstd. Raises OSError, and InvalidImage
+    if it is malformed, too large, or does not match `diff_id`.
     """
     size, limit = 0, max(SIZE_LIMIT, RATIO_LIMIT * archive.seek(0, os.SEEK_END))
     stream = _Hashing(uncompressed(archive))
@@ -90,9 +90,9 @@ def check_room(folder: Path, size: int) -> None:
 
 
 def flatten(layers: Sequence[Path], folder: Path) -> None:
-    """Copy what an overlay of `layers`, the highest first, would show into the empty `folder`.
+    """Copy the merged view of `layers`, the highest first, into the empty `folder`.
 
-    Without owners, setuid bits, special files and what this user may not read. Raises OSError.
+    Owners, setuid bits, special files and unreadable files are left out. Raises OSError.
     """
     waiting = [(folder, list(layers))]
     while waiting:
@@ -123,7 +123,7 @@ def _stacked(directories: Sequence[Path]) -> dict[str, list[Path]]:
 
 
 def uncompressed(archive: BinaryIO) -> BinaryIO:
-    """The content of a file that may be compressed by gzip or zstd; reading raises `DAMAGED`."""
+    """Open a file that may be compressed with gzip or zstd. Reads raise one of `DAMAGED`."""
     archive.seek(0)
     start = archive.read(4)
     archive.seek(0)
@@ -133,9 +133,9 @@ def uncompressed(archive: BinaryIO) -> BinaryIO:
 
 
 class _Hashing:
-    """A stream that knows the digest of what was read from it.
+    """A stream that computes the digest of the bytes that are read from it.
 
-    It ends with zeros that are not hashed: `tarfile` insists on padding that Go's tools leave out.
+    It appends zeros that are not hashed, because `tarfile` requires padding that Go's tools omit.
     """
 
     def __init__(self, source: BinaryIO) -> None:
@@ -161,13 +161,13 @@ class _Hashing:
 
 
 class _Layer:
-    """One folder that is being filled."""
+    """Writes the entries of one layer archive into its directory."""
 
     def __init__(self, folder: Path, below: Sequence[Path]) -> None:
         self._folder = str(folder)
         self._below = Overlay(below)
         self._folders: dict[str, tuple[int, float]] = {}
-        """Modes and times, set last: a folder may be read-only."""
+        """The mode and time of each directory, which are set last because it may be read-only."""
         self._opaque: set[str] = set()
         self._root = os.geteuid() == 0
 
@@ -197,7 +197,9 @@ class _Layer:
         self._opaque.add(directory)
 
     def _make_directory(self, path: str) -> bool:
-        """Whether it is new. One that replaces another entry hides what lower layers have in it."""
+        """Create a directory, and return whether it is new. One that replaces a file is made
+        opaque.
+        """
         if is_directory(path):
             return False
         replaces = os.path.lexists(path)
@@ -208,7 +210,7 @@ class _Layer:
         return True
 
     def _remove(self, path: str) -> None:
-        """Whatever an earlier entry of the same archive put there."""
+        """Remove whatever an earlier entry of the same archive created at this path."""
         if is_directory(path):
             remove_tree(Path(path))
             # `finish` would follow a link that takes its place.
@@ -238,7 +240,9 @@ class _Layer:
         self._own(path, entry)
 
     def _special(self, path: str, entry: tarfile.TarInfo) -> bool:
-        """A FIFO or a device; without root there are no devices, and none is needed."""
+        """Create a FIFO or, as root, a device node. Returns whether it did; devices are not
+        needed.
+        """
         if entry.isfifo():
             os.mkfifo(path)
             return True
@@ -258,7 +262,9 @@ class _Layer:
         os.utime(path, (entry.mtime, entry.mtime), follow_symlinks=False)
 
     def _set_attributes(self, path: str, entry: tarfile.TarInfo) -> None:
-        """Never those of overlayfs, with which a layer could redirect to other files."""
+        """Set an entry's extended attributes, except those of overlayfs, which could redirect
+        files.
+        """
         for header, text in entry.pax_headers.items():
             name, value = header.removeprefix(_ATTRIBUTE), text.encode(errors="surrogateescape")
             if header == f"{_ATTRIBUTE}security.capability" and self._root:
@@ -275,10 +281,10 @@ class _Layer:
         os.link(target, path, follow_symlinks=False)
 
     def _place(self, name: str) -> tuple[str, str]:
-        """The folder of this layer, made if need be, that the entry `name` lies in; and its name.
+        """Return the parent directory of the entry `name`, created if necessary, and its base name.
 
-        Links on the way are followed as a container would, here and in the layers below, and never
-        lead outside.
+        Symlinks are followed as in a container, through this layer and those below, and never lead
+        outside.
         """
         *parents, last = [part for part in name.split("/") if part not in ("", ".")] or [""]
         if not last:
@@ -288,13 +294,15 @@ class _Layer:
         return self._make_way(resolve("/".join(parents), self._link_at)), last
 
     def _link_at(self, parts: Parts) -> str | None:
-        """Where the link at this path leads, in this layer or else in those below."""
+        """Return the target of the symlink at this path in this layer or a lower one, or None."""
         own = os.path.join(self._folder, *parts)
         path = own if os.path.lexists(own) else self._inherited(parts)
         return os.readlink(path) if path and os.path.islink(path) else None
 
     def _inherited(self, parts: Parts) -> str | None:
-        """What the lower layers have at this path, unless this one hides it."""
+        """Return the lower layers' entry at this path, or None if there is none or this layer hides
+        it.
+        """
         path = self._folder
         for part in parts:
             path = os.path.join(path, part)
@@ -303,7 +311,7 @@ class _Layer:
         return self._below.visible(parts)
 
     def _make_way(self, parts: Parts) -> str:
-        """Folders that no entry of this layer made look like those below."""
+        """Create missing parent directories, copying their attributes from the lower layers."""
         path = self._folder
         for length, part in enumerate(parts, 1):
             path = os.path.join(path, part)
@@ -321,7 +329,7 @@ class _Layer:
 
 
 def _set_opaque(path: str) -> None:
-    """By the name that root's mounts read and the one that those of a user namespace read."""
+    """Mark a directory as opaque, with the attributes for both root and user namespace mounts."""
     failures = []
     for name in OPAQUE_ATTRIBUTES:
         try:

@@ -1,6 +1,6 @@
-"""The file in which `docker login` keeps credentials, `~/.docker/config.json`. Pure.
+"""Reads registry credentials in the format of `~/.docker/config.json`. Pure.
 
-Its keys are registries, with a path if they are for a part of one:
+Its keys are registries, with a path if the credentials are for a part of one:
 
     registry.example.com            https://index.docker.io/v1/
     registry.example.com/team       *.example.com
@@ -26,7 +26,7 @@ class Credentials:
 
     @property
     def basic(self) -> str:
-        """The value of an Authorization header; empty without a name."""
+        """The value of a Basic Authorization header; empty if there is no user name."""
         if not self.username:
             return ""
         pair = f"{self.username}:{self.password}".encode()
@@ -34,9 +34,9 @@ class Credentials:
 
 
 def credentials(auths: Any, image: Reference) -> list[Credentials]:
-    """Those to try for an image, the most specific first; entries that make no sense do not count.
+    """Return the credentials that match an image, the most specific first, skipping invalid ones.
 
-    `auths` is what the file has under this name.
+    `auths` is the value of the file's `auths` key.
     """
     if not isinstance(auths, dict):
         return []

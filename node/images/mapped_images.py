@@ -1,4 +1,4 @@
-"""What an image name stands for after `podling image map`. Pure."""
+"""The local command that an image name stands for after `podling image map`. Pure."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -9,12 +9,12 @@ MAX_ID: Final = 2**31 - 1
 
 
 class MappedImage(tuple[str, ...]):
-    """The command of the node, with what else an image would say."""
+    """The command on the node that replaces an image, with its user and program paths."""
 
     user: str
-    """`UID` or `UID:GID`; empty: the node's user."""
+    """The user as `UID` or `UID:GID`; empty means the node's user."""
     paths: Mapping[str, tuple[str, ...]]
-    """Programs as manifests name them, such as `/manager`, and the command that each stands for."""
+    """The replacement command for each program path that manifests use, such as `/manager`."""
 
     def __new__(
         cls,
@@ -22,7 +22,7 @@ class MappedImage(tuple[str, ...]):
         user: str = "",
         paths: Mapping[str, Sequence[str]] | None = None,
     ) -> Self:
-        """Raises ValueError if the user or a path makes no sense."""
+        """Create a mapping. Raises ValueError for an invalid user or path."""
         image = super().__new__(cls, command)
         image.user = user
         image.paths = {path: tuple(words) for path, words in (paths or {}).items()}

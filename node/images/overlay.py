@@ -10,7 +10,7 @@ from typing import Final
 from podling.node.images.descriptors import InvalidImage
 
 LINK_LIMIT: Final = 40
-"""Links followed on the way to one file, as the kernel does."""
+"""The most symlinks that are followed to resolve one path, as in the kernel."""
 OPAQUE_ATTRIBUTES: Final = "trusted.overlay.opaque", "user.overlay.opaque"
 
 Parts = tuple[str, ...]
@@ -18,10 +18,10 @@ Parts = tuple[str, ...]
 
 
 class Overlay:
-    """A view of layers that do not change while it is used."""
+    """A merged view of unpacked layers, which must not change while it is in use."""
 
     def __init__(self, layers: Sequence[Path]) -> None:
-        """`layers`: the highest first."""
+        """`layers` are the directories of the layers, the highest first."""
         self._stacks: dict[Parts, list[str]] = {(): [*map(os.path.realpath, layers)]}
 
     def visible(self, parts: Parts) -> str | None:
@@ -71,12 +71,12 @@ def is_whiteout(path: str) -> bool:
 
 
 def is_directory(path: str) -> bool:
-    """Not a link to one."""
+    """Return whether a path is a directory, and not a symlink to one."""
     return os.path.isdir(path) and not os.path.islink(path)
 
 
 def _stack(parents: Sequence[str], name: str) -> list[str]:
-    """The directories that are merged under one name, or the one other entry that has it."""
+    """Return the directories that overlayfs merges under one name, or the one file that has it."""
     found: list[str] = []
     for parent in filter(is_directory, parents):
         path = os.path.join(parent, name)

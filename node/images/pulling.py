@@ -1,4 +1,4 @@
-"""Pulling an image: what is missing comes from its registry, then its name is set."""
+"""Pulls an image: downloads the missing blobs from its registry, then names it in the store."""
 
 import asyncio
 import contextlib
@@ -30,7 +30,7 @@ PARALLEL: Final = 3
 
 
 class Puller:
-    """Pulls into one store."""
+    """Pulls images into one image store."""
 
     def __init__(
         self,
@@ -39,7 +39,9 @@ class Puller:
         settings: RegistrySettings = RegistrySettings(),  # noqa: B008 - frozen
         timeout: float = 60.0,
     ) -> None:
-        """`executor` unpacks layers, which takes seconds. `timeout`: seconds without a byte."""
+        """`executor` unpacks layers, which takes seconds. `timeout` is the longest pause in a
+        download.
+        """
         self.settings = settings
         self._store = store
         self._executor = executor
@@ -48,10 +50,10 @@ class Puller:
         self._tls: ssl.SSLContext | None = None
 
     async def pull(self, reference: Reference, credentials: Credentials = Credentials()) -> Image:  # noqa: B008 - frozen
-        """Raises RegistryError, InvalidImage and OSError; the name then means what it did.
+        """Pull an image. Raises RegistryError, InvalidImage or OSError, leaving the name unchanged.
 
-        The error is that of the last mirror or registry that answered, if any did. It is an
-        ImageNotFound or a RegistryUnreachable only if `is_incomplete` is false for the name.
+        The error is that of the last mirror or registry that responded, if any did. It is
+        ImageNotFound or RegistryUnreachable only if `is_incomplete` is false for the name.
         """
         loop = asyncio.get_running_loop()
         if self._tls is None:  # aiohttp's own has no authorities in a process of the fork server.
@@ -78,7 +80,7 @@ class Puller:
     async def _fetch(
         self, session: aiohttp.ClientSession, reference: Reference, credentials: Credentials
     ) -> list[Descriptor]:
-        """Bring all blobs into the store, from the first endpoint that has them."""
+        """Download all blobs into the store, from the first mirror or registry that has them."""
         errors: list[tuple[tuple[bool, bool], RegistryError]] = []
         for endpoint in self.settings.endpoints(reference):
             registry = Registry(session, endpoint, reference, credentials)
@@ -95,7 +97,7 @@ class Puller:
         raise RegistryError(str(furthest)) if absent and self.is_incomplete(reference) else furthest
 
     async def _manifests(self, registry: Registry, reference: Reference) -> list[Descriptor]:
-        """The indexes that lead to this machine's manifest, and that one; all are in the store."""
+        """Store and return the indexes that lead to this machine's manifest, and that manifest."""
         try:
             digest = await registry.resolve(reference.wanted)
             way = [await self._manifest(registry, reference.wanted, digest)]
@@ -113,7 +115,9 @@ class Puller:
         return way
 
     async def _manifest(self, registry: Registry, wanted: str, digest: str) -> Descriptor:
-        """From the store, if the registry has said that `wanted` has a `digest` that is there."""
+        """Return a manifest from the store if its resolved `digest` is there, or else download
+        it.
+        """
         if digest and self._store.has_blob(digest):
             blob = self._store.blob(digest)
             if blob.stat().st_size <= MANIFEST_LIMIT:

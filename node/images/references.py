@@ -23,11 +23,11 @@ _REFERENCE = re.compile(
 )
 _ID = re.compile("[0-9a-f]{64}")
 _LONGEST = 255
-"""Of a repository's name."""
+"""The maximum length of a repository name."""
 
 
 class InvalidReference(ValueError):
-    """Not the name of an image; the text is that of container engines."""
+    """An image name is malformed. The message is the one that container engines use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class Reference:
     registry: str
     repository: str
     tag: str = ""
-    """Empty only beside a digest."""
+    """The tag, which is empty only if there is a digest."""
     digest: str = ""
 
     @property
@@ -47,7 +47,7 @@ class Reference:
 
     @property
     def wanted(self) -> str:
-        """What to ask a registry for: the digest counts, whatever the tag says."""
+        """The digest if there is one, or else the tag: the version to request from a registry."""
         return self.digest or self.tag
 
     def at(self, digest: str) -> "Reference":
@@ -60,7 +60,7 @@ class Reference:
 
 
 def parse(text: str) -> Reference:
-    """Raises InvalidReference."""
+    """Parse and complete an image name. Raises InvalidReference."""
     match = _REFERENCE.fullmatch(text)
     if match is None and _REFERENCE.fullmatch(text.lower()):
         raise InvalidReference(f'repository name must be lowercase: "{text}"')

@@ -1,4 +1,4 @@
-"""A client of the OCI distribution API: what `docker pull` says to a registry."""
+"""A client of the OCI distribution API, for pulling manifests and blobs from a registry."""
 
 import json
 import re
@@ -17,10 +17,10 @@ from podling.node.images.registry_http import NO_CONNECTION, RETRIES, RegistryHt
 from podling.node.images.registry_settings import Endpoint
 
 MANIFEST_LIMIT: Final = 4 * 1024 * 1024
-"""Bytes; what registries accept at most."""
+"""The largest manifest in bytes that registries accept."""
 BLOCK: Final = 1024 * 1024
 STALLS: Final = 3
-"""Attempts in a row that may bring no new byte of a blob before its download fails."""
+"""Consecutive attempts without a new byte after which a blob's download fails."""
 MESSAGE_LIMIT: Final = 500
 """Characters of a registry's own error message that are shown."""
 
@@ -28,15 +28,15 @@ _ACCEPT = {"Accept": ", ".join(sorted(descriptors.MANIFESTS | descriptors.INDEXE
 
 
 class RegistryError(Exception):
-    """A registry does not give what was asked for; the text says what and why."""
+    """A request to a registry failed; the message says which one, and why."""
 
 
 class ImageNotFound(RegistryError):
-    """The registry has no such image, or does not say so to this user."""
+    """The registry has no such image, or hides it from this user."""
 
 
 class RegistryUnreachable(RegistryError):
-    """The registry has no address or takes no connection, or a proxy refuses the way there."""
+    """The registry's name does not resolve, it refuses connections, or a proxy blocks it."""
 
 
 class Registry:
@@ -52,7 +52,7 @@ class Registry:
         reference: Reference,
         credentials: Credentials,
     ) -> None:
-        """A mirror is not given the `credentials`, which are for another host."""
+        """A mirror does not get the `credentials`, which are meant for the original registry."""
         credentials = Credentials() if endpoint.is_mirror else credentials
         self._http = RegistryHttp(session, endpoint, reference.repository, credentials)
         self._reference = reference
@@ -63,9 +63,10 @@ class Registry:
         """Whether the registry has confirmed that it has the image."""
 
     async def resolve(self, wanted: str) -> str:
-        """The digest that a tag or digest stands for, by a HEAD, which Docker Hub does not meter.
+        """Resolve a tag or digest with a HEAD request, which Docker Hub does not rate-limit.
 
-        Empty if the registry does not say. `manifest` then tells, and its errors have a message.
+        Returns "" if the registry gives no digest. `manifest` then finds out, with a better error
+        message.
         """
         with self._explained():
             path = self._path(f"manifests/{wanted}")
@@ -78,7 +79,7 @@ class Registry:
         return digest if re.fullmatch("sha256:[0-9a-f]{64}", digest) else ""
 
     async def manifest(self, wanted: str) -> tuple[Descriptor, bytes]:
-        """A manifest or an index by tag or digest."""
+        """Download a manifest or an index by tag or digest."""
         with self._explained():
             path, retry, self._retry = self._path(f"manifests/{wanted}"), self._retry, True
             async with await self._http.request("GET", path, _ACCEPT, retry=retry) as response:
@@ -96,7 +97,9 @@ class Registry:
             raise RegistryError(f"{self._reference}: {error}") from None
 
     async def download(self, blob: Descriptor, file: BinaryIO) -> None:
-        """Complete a blob in `file`, from its position on; the caller checks the digest."""
+        """Download the rest of a blob into `file`, from its position. The caller checks the
+        digest.
+        """
         furthest, stalls = file.tell(), 0
         with self._explained():
             while file.tell() < blob.size:
@@ -164,7 +167,7 @@ class Registry:
 
 
 def _reason(error: Exception) -> str:
-    """Without the URLs that aiohttp's texts have, since those may hold passwords or signatures."""
+    """Describe a request error without aiohttp's URLs, which may hold passwords or signatures."""
     if isinstance(error, aiohttp.ClientHttpProxyError):
         return f"the proxy answered {error.status} {error.message}"
     if isinstance(error, aiohttp.ClientResponseError):

@@ -20,11 +20,11 @@ from podling.node.images.registry_settings import Endpoint, is_local
 
 MAX_REDIRECTS: Final = 10
 RETRIES: Final = {408: 5, 429: 5, 500: 1, 502: 1, 503: 1, 504: 1}
-"""How often a request is repeated after each status."""
+"""The number of retries for each response status."""
 FIRST_PAUSE: Final = 0.05
-"""Seconds before the first repetition; the pause doubles."""
+"""Seconds before the first retry; the pause doubles each time."""
 LONGEST_PAUSE: Final = 10.0
-"""A longer Retry-After, such as that of a used-up quota, is left to the kubelet's back-off."""
+"""The longest Retry-After that is waited for. A longer one is left to the kubelet's back-off."""
 TOKEN_LIMIT: Final = 1024 * 1024
 NO_CONNECTION: Final = (
     aiohttp.ClientConnectorError,
@@ -76,7 +76,9 @@ class RegistryHttp:
     async def _with_either_scheme(
         self, method: str, path: URL, headers: Mapping[str, str]
     ) -> aiohttp.ClientResponse:
-        """An insecure registry may speak plain HTTP, and one on loopback may speak TLS."""
+        """Send a request, trying plain HTTP for an insecure registry and TLS for one on
+        loopback.
+        """
         first, plain = not self.answered, self._base.scheme == "http"
         may_be_tls = first and plain and is_local(self._base.authority)
         try:
@@ -111,7 +113,9 @@ class RegistryHttp:
     async def _authorized(
         self, method: str, url: URL, headers: Mapping[str, str]
     ) -> aiohttp.ClientResponse:
-        """Answers one challenge, also that of a token which expired in a long pull."""
+        """Send a request and answer one authentication challenge, also for a token that has
+        expired.
+        """
         origin, credentials = url.origin(), self._credentials_for(url)
         given = credentials.registry_token and f"Bearer {credentials.registry_token}"
         response = await self._send(method, url, headers, self._authorizations.get(origin, given))
@@ -133,7 +137,7 @@ class RegistryHttp:
         return await self._send(method, url, headers, self._authorizations[origin])
 
     def _credentials_for(self, url: URL) -> Credentials:
-        """Another host that a redirect leads to gets none."""
+        """Return the credentials for a URL; a redirect to another host gets none."""
         same_host = (url.host, url.explicit_port) == (self._base.host, self._base.explicit_port)
         own = same_host and url.scheme in ("https", self._base.scheme)
         return self._credentials if own else Credentials()
@@ -141,7 +145,9 @@ class RegistryHttp:
     async def _request_token(
         self, challenge: Mapping[str, str], credentials: Credentials
     ) -> aiohttp.ClientResponse:
-        """Docker's token authentication; an identity token is an OAuth 2 refresh token."""
+        """Request a bearer token by Docker's token protocol; an identity token is used for OAuth
+        2.
+        """
         realm = URL(challenge["realm"])
         fields = {name: challenge[name] for name in ("service", "scope") if name in challenge}
         fields.setdefault("scope", self._scope)
@@ -183,7 +189,7 @@ class RegistryHttp:
 
 
 async def read_limited(response: aiohttp.ClientResponse, limit: int) -> bytes:
-    """The body, cut one byte past `limit`."""
+    """Read a response body, up to one byte more than `limit`."""
     content = bytearray()
     while block := await response.content.read(limit + 1 - len(content)):
         content += block
@@ -191,7 +197,7 @@ async def read_limited(response: aiohttp.ClientResponse, limit: int) -> bytes:
 
 
 def _redirect(response: aiohttp.ClientResponse) -> URL | None:
-    """Where a response leads, which is then released; None if it is no redirect."""
+    """Return the target of a redirect and release the response, or return None if it is not one."""
     if response.status not in _REDIRECTS or "Location" not in response.headers:
         return None
     response.release()

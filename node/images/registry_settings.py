@@ -1,11 +1,11 @@
-"""Where a registry's images are asked for, and how. Pure.
+"""The mirrors and insecure registries from which images are pulled. Pure.
 
-    --registry-mirror mirror.example.com                  of docker.io, as in Docker
-    --registry-mirror ghcr.io=http://cache:5000/ghcr      of another registry; with scheme and path
-    --registry-mirror '*=cache:5000'                      of every registry
-    --insecure-registry registry.lan:5000                 any certificate will do, or plain HTTP
+    --registry-mirror mirror.example.com                  mirrors docker.io, as in Docker
+    --registry-mirror ghcr.io=http://cache:5000/ghcr      mirrors another registry
+    --registry-mirror '*=cache:5000'                      mirrors every registry
+    --insecure-registry registry.lan:5000                 accepts any certificate, or plain HTTP
 
-Mirrors are asked in their order, and then the registry itself.
+Mirrors are tried in order, and then the registry itself.
 """
 
 import ipaddress
@@ -29,33 +29,35 @@ class Mirror:
 
     registry: str
     scheme: str
-    """Empty: as for any registry at that host."""
+    """The URL scheme; empty picks the default for that host."""
     host: str
     path: str
-    """Comes before the names of repositories."""
+    """The path prefix of repository names on the mirror."""
 
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """One place that may have a repository."""
+    """The URL of a repository on one mirror or registry."""
 
     url: str
-    """Ends with a slash, after which come `manifests` and `blobs`."""
+    """The base URL, ending with a slash, below which are `manifests` and `blobs`."""
     insecure: bool
     is_mirror: bool
 
 
 @dataclass(frozen=True, slots=True)
 class RegistrySettings:
-    """Those of a node."""
+    """The registry mirrors and insecure registries of a node."""
 
     mirrors: tuple[Mirror, ...] = ()
     insecure: frozenset[str] = frozenset()
-    """Hosts, with their ports if image names have them."""
+    """The hosts of insecure registries, with their ports if image names have them."""
 
     @classmethod
     def parse(cls, mirrors: str, insecure: str) -> Self:
-        """From the values of the two flags, each with commas between them. Raises ValueError."""
+        """Parse the comma-separated --registry-mirror and --insecure-registry. Raises
+        ValueError.
+        """
         hosts = frozenset(filter(None, insecure.split(",")))
         for host in hosts:
             if not re.fullmatch(DOMAIN, host):
@@ -67,7 +69,7 @@ class RegistrySettings:
         return any(mirror.registry == ALL for mirror in self.mirrors)
 
     def endpoints(self, image: Reference) -> list[Endpoint]:
-        """Where to ask, in this order."""
+        """Return the endpoints to try for an image: its mirrors in order, then its registry."""
         own = Mirror(image.registry, "", HOSTS.get(image.registry, image.registry), "")
         return [
             Endpoint(

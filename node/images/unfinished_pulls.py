@@ -1,9 +1,9 @@
-"""What pulls that have not finished leave in an image store.
+"""The files that unfinished pulls leave in an image store, so that they can resume.
 
-    ingest/<digest>     the beginning of a blob, locked by whoever is downloading it
-    found/<hash>        a mark for a name whose manifest was found, but whose image is incomplete
+    ingest/<digest>     a partial blob, locked by the pull that is downloading it
+    found/<hash>        marks a name whose manifest was found, but whose image is incomplete
 
-The locks are those of files, so they hold among the pulls of one node and of several nodes alike.
+The locks are file locks, so they work both within one node and between nodes.
 """
 
 import asyncio
@@ -25,9 +25,9 @@ POLL: Final = 0.05
 
 @asynccontextmanager
 async def partial_blob(store: ImageStore, digest: str) -> AsyncIterator[BinaryIO | None]:
-    """The caller's own file with what was downloaded so far, positioned at its end.
+    """Lock and yield a blob's partial download, positioned at its end.
 
-    None if the store has the blob, perhaps after a wait for another pull.
+    Yields None if the store has the blob, possibly after waiting for another pull.
     """
     path = store.folder / INGEST / store.blob(digest).name
     while not store.has_blob(digest):
@@ -42,7 +42,9 @@ async def partial_blob(store: ImageStore, digest: str) -> AsyncIterator[BinaryIO
 
 
 async def commit(store: ImageStore, digest: str, file: BinaryIO) -> None:
-    """Turn a partial blob into the blob. Raises InvalidImage, and empties it, if it is wrong."""
+    """Move a completed download into the store. If its digest is wrong, empty it and raise
+    InvalidImage.
+    """
     blob = store.blob(digest)
     path = store.folder / INGEST / blob.name
     file.flush()
@@ -59,7 +61,7 @@ def found_mark(store: ImageStore, reference: Reference) -> Path:
 
 
 def _lock(file: BinaryIO, path: Path) -> bool:
-    """False also if the last holder has renamed the file since it was opened."""
+    """Try to lock a partial blob. Fails also if the last holder renamed it after it was opened."""
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         return os.path.samestat(os.fstat(file.fileno()), path.stat())

@@ -1,4 +1,4 @@
-"""Who a container runs as, as the files of its image say (passwd(5), group(5))."""
+"""Looks up a container's user and groups in its image's passwd(5) and group(5) files."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -8,7 +8,7 @@ from podling.node.images.overlay import Overlay
 
 
 def find_user(layers: Sequence[Path], wanted: str) -> User:
-    """`wanted` is `user` or `user:group`, each a name or a number; empty: root.
+    """Resolve `user` or `user:group`, each a name or a number, in an image. Empty means root.
 
     Raises InvalidImage if the image has no user or group of that name.
     """

@@ -1,16 +1,20 @@
-"""The node agent: makes the containers of one node equal to the pods bound to it.
+"""The kubelet: makes the containers on one node match the pods that are bound to it.
 
-    planning        what to do for a pod, and what to say of it: pure
-    containers      what a container is given: configuration, environment, references: pure
-    cri             the runtime: calls, events, a cache of what it holds
-    volumes         files made from ConfigMaps, Secrets and the pod's own fields
-    probes          readiness, liveness and startup
-    logs            the lines of CRI's log files
-    pods            the drivers: one worker per pod looks, plans and acts
-    housekeeping    log rotation and image garbage collection
-    registration    the Node object and its Lease
+    planning        decides what to do for a pod, and computes its status (pure)
+    containers      builds the configuration and environment of containers (pure)
+    cri             calls the runtime, follows its events, and caches its state
+    volumes         sets up volumes, such as ConfigMaps, Secrets and claims
+    probes          runs readiness, liveness and startup probes
+    logs            reads CRI log files
+    pods            runs one worker per pod, which observes, plans and acts
+    stats           reports resource usage
+    eviction        evicts pods under node pressure
+    housekeeping    rotates logs and collects unused images
+    registration    maintains the Node object and its Lease
+    server          serves logs, exec and metrics to the API server
+    shutdown        stops pods gracefully when the machine shuts down
 
-`kubelet` wires all of it; `node_api` serves the API server's requests to the node. What may live
-here speaks Kubernetes above and CRI below. How a container is run belongs to
-`podling.node.runtime`, which is reached over its socket only and never imported.
+`kubelet` wires the parts together; `parts` and `hollow` hold those that a simulation replaces. This
+package speaks Kubernetes to the API server and CRI to the runtime. Running containers is the job of
+`podling.node.runtime`, which it never imports.
 """

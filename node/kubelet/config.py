@@ -23,11 +23,11 @@ class KubeletConfig:
     runtime_socket: str | grpc.aio.Channel
     """Path of the CRI socket, or a channel to the runtime."""
     root_directory: Path
-    """Holds the pods' volumes."""
+    """The directory that holds the pods' volumes."""
     log_directory: Path
-    """Holds the pods' logs; what pods see at /var/log of their node."""
+    """The directory that holds the pods' logs; pods see it as /var/log of their node."""
     volume_directory: Path
-    """Holds the volumes of Podling's own drivers."""
+    """The directory that holds the PersistentVolumes of Podling's own drivers."""
     server_certificate: Path
     server_key: Path
     client_authority: Path
@@ -35,30 +35,33 @@ class KubeletConfig:
     revoked_groups: Set[str] = frozenset()
     """Client certificates with one of these groups are refused; the set may grow."""
     addresses: tuple[str, ...] = ()
-    """The node's own. Empty: the first address of each of its pod ranges."""
+    """The node's IP addresses. By default, the first address of each of its pod CIDRs."""
     port: int = 10250
-    """Of the node API; 0: any free one."""
+    """The port of the kubelet API; 0 picks a free one."""
     cluster_dns: tuple[str, ...] | None = None
     """The name servers of pods. None: the node's own addresses."""
     machine_address: str = ""
-    """What `host.podling.internal` means in pods; empty: they do not get that name."""
+    """The address of `host.podling.internal` in pods; if empty, pods do not get that name."""
     cluster_dns_port: int = 53
-    """Where DNS listens elsewhere, no resolver file can name it: an Event at the pod says so."""
+    """The port of cluster DNS. resolv.conf can only name port 53, so with another port the pod gets
+    an Event that says so.
+    """
     cluster_domain: str = "cluster.local"
     resolv_conf: str = "/etc/resolv.conf"
-    """The file that the resolvers of pods are based on; empty: none."""
+    """The resolv.conf that the DNS configuration of pods is based on; empty for none."""
     api_port: int = 0
-    """Where pods find the Service `kubernetes`; 0: at the port that it says."""
+    """The port of the Service `kubernetes` in pods' environments; 0 uses the Service's own."""
     labels: Mapping[str, str] = field(default_factory=dict)
     provider_id: str = ""
     """`spec.providerID` of a new Node; empty: a controller may set it."""
     pod_cidr: str = ""
     """`spec.podCIDR` of a new Node; empty: a controller assigns one."""
     external_network: bool = False
-    """The pod network may be set up by pods, such as a CNI plugin's DaemonSet, and may need no pod
-    CIDR: pods are worked on before the node is Ready. Needs `addresses`."""
+    """Whether pods set up the pod network, as a CNI plugin's DaemonSet does. Pods then start before
+    the node is Ready, and without a pod CIDR. Requires `addresses`.
+    """
     cgroup_parent: str = ""
-    """Below which the runtime is to put all pods; empty: where it likes."""
+    """The cgroup below which the runtime puts all pods; if empty, the runtime chooses."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     """Limits on unauthenticated connections to the kubelet API."""
     register_ready: bool = False
@@ -68,7 +71,7 @@ class KubeletConfig:
     capacity: Mapping[str, str] = field(default_factory=dict)
     """Amounts that replace those of the machine, such as `cpu: "4"`."""
     hidden_directory: Path | None = None
-    """Has the keys of the cluster, so no volume of type hostPath may lie in it."""
+    """The directory with the cluster's keys, in which no hostPath volume may lie."""
     secrets_in_memory: bool = False
     """Keep secret, projected and downwardAPI volumes on a tmpfs, if this user may mount one. It
     outlives the kubelet, as pods do, until `node_mounts.release_node`."""
@@ -77,27 +80,29 @@ class KubeletConfig:
     """Names, or patterns such as `net.*`, that pods may set besides the safe ones."""
     max_pods: int = 110
     pod_pids_limit: int = 4096
-    """Processes and threads of one pod; -1, upstream's default: no limit."""
+    """The most processes and threads in one pod; -1, upstream's default, means no limit."""
     version: str = "v1.37.0"
     """kubeletVersion, as `kubectl get nodes` shows it."""
     lease_duration: float = 40.0
     lease_renew_interval: float = 10.0
     lease_renew_offset: float = 0.0
-    """Shifts the renewals, which otherwise all nodes of a machine make at the same time."""
+    """An offset for Lease renewals, so that the nodes of a machine do not all renew at once."""
     status_interval: float = 300.0
-    """Between two reports in which nothing changed."""
+    """The interval between Node status reports when nothing has changed."""
     crash_loop: DelayRange = DelayRange()  # noqa: RUF009 - frozen
     settle_time: float = 1.0
-    """How long a container has to have run before it can be ready."""
+    """The time for which a container must have run before it can be ready."""
     report_unsettled: bool = True
-    """Say at once that a container runs. Otherwise only after `settle_time`: one without probes is
-    then ready as soon as it is seen running, and a quick change of image is one step, as upstream.
+    """Whether to report a running container at once, rather than after `settle_time`.
+
+    If not, a container without probes is ready as soon as it is shown as running, and a quick
+    change of image appears as one step, as upstream.
     """
     event_delay: float = 0.0
-    """Before Events are written; the API server is then free for the status of a starting pod."""
+    """The delay before Events are written, which lets a starting pod's status go first."""
     relist_interval: float = 300.0
     runtime_check_interval: float = 5.0
-    """Between two questions to the runtime whether it still works."""
+    """The interval between health checks of the container runtime."""
     static_pod_path: Path | None = None
     """A directory with manifests of static pods."""
     log_rotation: LogPolicy = field(default_factory=LogPolicy)

@@ -1,4 +1,4 @@
-"""What a hollow kubelet has in place of the parts that need real containers.
+"""The parts that a hollow kubelet uses in place of those that need real containers.
 
 Source: Kubernetes' kubemark, whose hollow kubelet replaces the same parts.
 """
@@ -22,10 +22,10 @@ from podling.node.kubelet.server.node_api import NodeApi
 
 
 class HollowProber(Prober):
-    """Every probe and every lifecycle hook succeeds."""
+    """A prober for which every probe and lifecycle hook succeeds."""
 
     async def start(self) -> None:
-        """It needs no HTTP session."""
+        """Do nothing, since no HTTP session is needed."""
 
     async def ask(self, question: Object, target: Target, timeout: float) -> Answer:
         return Answer(True, "")

@@ -1,13 +1,13 @@
-"""Wiring of one kubelet.
+"""The kubelet component: wires its parts together, and starts and stops them.
 
-Starting, in this order, each step when the one before is done: the runtime answers and is listed;
-the Node is registered and its lease renewed; the node has its pod CIDR and passes it to
-the runtime; the node API listens; the node is Ready and pods are worked on. `start` returns when
-the runtime is there: the rest waits for an API server, which may be started later, even as one of
-this node's static pods: those run as soon as the node knows its address.
+Startup has these steps, in order: connect to the runtime and list its pods; register the Node and
+renew its Lease; get the pod CIDR and pass it to the runtime; start the kubelet API; report Ready
+and run pods. `start` returns once the runtime responds. The rest waits for an API server, which may
+start later, even as a static pod of this node; static pods run as soon as the node knows its
+address.
 
-Stopping lets go of everything: pods keep running and the Node stays registered. A kubelet that
-starts again finds its pods in the runtime and goes on with them.
+Stopping leaves the pods running and the Node registered. A restarted kubelet finds its pods in the
+runtime and continues with them.
 """
 
 import asyncio
@@ -73,13 +73,13 @@ NO_CGROUPS = "this node cannot enforce all CPU, memory and process limits"
 NO_POD_CIDR = "no range of pod addresses yet (spec.podCIDR): no controller gave one"
 SHUTTING_DOWN = Readiness(False, "KubeletNotReady", "node is shutting down")
 WATCHES = 4
-"""Connections for watches of what pods mount; where there are more objects, they take turns."""
+"""The connections for watching objects that pods mount; further objects take turns on them."""
 BY_NAMESPACE = "kubelet/namespace"
-"""Index of services."""
+"""The name of the informer index that finds Services by namespace."""
 
 
 class Kubelet:
-    """A component: the node agent of one node."""
+    """The kubelet of one node, as a component."""
 
     name = "kubelet"
 
@@ -94,9 +94,9 @@ class Kubelet:
         metrics: CollectorRegistry | None = None,
         parts: KubeletParts = REAL_PARTS,
     ) -> None:
-        """`client` authenticates as `system:node:NAME`; the caller starts `informers`.
+        """`client` authenticates as `system:node:NAME`, and the caller starts `informers`.
 
-        `metrics` is the process's registry: it is added to, and served on the node API.
+        The kubelet adds its metrics to the registry `metrics`, and serves that on its API.
         """
         self._config = config
         self._parts = parts
@@ -149,11 +149,11 @@ class Kubelet:
 
     @property
     def port(self) -> int:
-        """Of the node API, once `ready`."""
+        """The port of the kubelet API, once `ready` is set."""
         return self._api.port
 
     async def start(self) -> None:
-        """Returns when the runtime is there; see above for the rest."""
+        """Connect to the runtime, and continue the rest of the startup in the background."""
         name, version = await self._runtime.version()
         self._facts.runtime_name = name
         self._runtime_version = f"{name}://{version}"
@@ -236,7 +236,9 @@ class Kubelet:
             self._recorder.event(node, "Warning", reason, message)
 
     async def _check_runtime(self) -> None:
-        """A node whose runtime fails is not Ready, so that its pods are replaced elsewhere."""
+        """Mark the node as not Ready while its runtime fails, so its pods are replaced
+        elsewhere.
+        """
         try:
             conditions = await self._runtime.conditions()
             if not conditions.network_ready:  # The range came late, or the runtime forgot it.
@@ -295,7 +297,10 @@ class Kubelet:
         )
 
     async def _network_is_up(self) -> bool:
-        """Pass the pod CIDR to the runtime, and listen; if False, the status has the reason."""
+        """Pass the pod CIDR to the runtime, and start the kubelet API.
+
+        Returns False on failure, with the reason in the node's Ready condition.
+        """
         try:
             await self._runtime.set_pod_cidrs(self._node.pod_cidrs)
             conditions = await self._runtime.conditions()

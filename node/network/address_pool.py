@@ -1,4 +1,4 @@
-"""The addresses of a node's pod range. Pure."""
+"""Allocates pod IPs from a node's pod CIDR. Pure."""
 
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
@@ -8,20 +8,20 @@ class NetworkError(Exception):
 
 
 class AddressPool:
-    """Allocates in turn, so that an address rests before it is reused.
+    """Allocates pod IPs round-robin, so that a freed address is not reused at once.
 
-    The first address of the range is the network's name, the next the node's own, the last the
-    broadcast address: a /24 holds 253 pods.
+    The first address of the range is the network address, the second the node's own, and the last
+    the broadcast address, so a /24 holds 253 pods.
     """
 
     def __init__(self) -> None:
         self.range: IPv4Network | None = None
         self.held: dict[str, IPv4Address] = {}
-        """By sandbox id."""
+        """The allocated addresses, by sandbox ID."""
         self._last: IPv4Address | None = None
 
     def allocate(self, sandbox_id: str) -> IPv4Interface:
-        """Raises NetworkError."""
+        """Allocate an address to a sandbox. Raises NetworkError."""
         assert self.range is not None
         used, usable = set(self.held.values()), self.range.num_addresses - 3
         last = int(self._last or max(used, default=self.range[1])) - int(self.range[2])
@@ -34,7 +34,7 @@ class AddressPool:
 
 
 def parse_range(cidr: str, within: IPv4Network) -> IPv4Network:
-    """Raises NetworkError."""
+    """Parse an IPv4 pod CIDR that must lie inside `within`. Raises NetworkError."""
     try:
         network = IPv4Network(cidr.strip())
     except ValueError as error:

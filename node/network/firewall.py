@@ -8,11 +8,11 @@ from podling.node.network.kernel.nftables import Chain
 from podling.node.network.kernel.rtnetlink import LOOPBACK
 
 PEER_NETWORK_PORT = 10251
-"""TCP, at a node's address: links. At addresses of its pod range: probes of routes."""
+"""The TCP port for links between nodes, and for probing direct routes between pod CIDRs."""
 VXLAN_PORT = 8472
-"""Linux's and flannel's, so that guides to firewalls apply."""
+"""The VXLAN port that Linux and flannel use, so that existing firewall guides apply."""
 VXLAN_PROBE_REPLY = b"pong"
-"""From a machine that is joining. Shorter than a VXLAN header, so the tunnel discards it."""
+"""A joining machine's probe reply. It is shorter than a VXLAN header, so the tunnel drops it."""
 
 
 def guard(
@@ -21,10 +21,10 @@ def guard(
     routed: Sequence[tuple[int, IPv4Network]] = (),
     tunnelled: Sequence[IPv4Address] | None = None,
 ) -> Chain:
-    """Keeps other machines out of `network`, also a neighbour that routes it to this one.
+    """Return the chain that keeps other machines out of `network`, even if they route it here.
 
-    `routed`: pod ranges of peers that are let in, each with the link on which they arrive.
-    `tunnelled`: the machines that may send VXLAN; None if there is no tunnel.
+    `routed` has the pod CIDRs of the peers that are allowed, each with the link on which it
+    arrives. `tunnelled` has the machines that may send VXLAN, or is None if there is no tunnel.
     """
     rules = [nft.iif(LOOPBACK) + nft.accept()]
     if tunnelled is not None:
@@ -39,14 +39,14 @@ def guard(
 
 
 def untracked(network: IPv4Network) -> list[Chain]:
-    """Keeps the cluster's inner connections from filling the machine's conntrack table."""
+    """Return the chains that keep cluster-internal traffic out of the machine's conntrack table."""
     rules = [nft.saddr(network) + nft.daddr(network) + nft.notrack()]
     hooks = {"untracked-in": nft.PREROUTING, "untracked-out": nft.OUTPUT}
     return [Chain(name, hook, nft.RAW, rules) for name, hook in hooks.items()]
 
 
 def egress(network: IPv4Network) -> Chain:
-    """Gives what leaves `network` the machine's address."""
+    """Return the chain that masquerades traffic which leaves `network`."""
     rules = [
         nft.daddr(network) + nft.accept(),
         nft.fib_daddr_local() + nft.accept(),
@@ -56,10 +56,11 @@ def egress(network: IPv4Network) -> Chain:
 
 
 def ingress(network: IPv4Network, uplink: int, router: IPv4Address) -> Chain:
-    """Hands the router what has passed the guard: replies to pods, and packets of peers.
+    """Return the chain that copies allowed packets to the router: replies, and peers' traffic.
 
-    Linux forwards a packet only if the link on which it arrives has forwarding enabled. That would
-    make the machine a router for all its neighbours, and outlast the cluster; a copy needs neither.
+    Linux forwards a packet only if forwarding is enabled on the link where it arrives. That would
+    make the machine a router for all its neighbors, and would outlast the cluster; copying avoids
+    both.
     """
     rules = [
         nft.iif(LOOPBACK) + nft.accept(),
@@ -71,6 +72,6 @@ def ingress(network: IPv4Network, uplink: int, router: IPv4Address) -> Chain:
 
 
 def divert(mark: int) -> Chain:
-    """In the router: marks replies to sockets that use a client's address (IP_TRANSPARENT)."""
+    """Return the router's chain that marks replies to IP_TRANSPARENT sockets with a client's IP."""
     rules = [nft.reassemble(), nft.socket_transparent() + nft.mark_set(mark)]
     return Chain("divert", nft.PREROUTING, nft.RAW, rules)

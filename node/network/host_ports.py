@@ -1,4 +1,4 @@
-"""`hostPort`: a port of the node that leads to a port of one pod."""
+"""Implements `hostPort`: a port of the node that is forwarded to a port of one pod."""
 
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -13,15 +13,15 @@ ANY = "0.0.0.0"
 
 class HostPort(NamedTuple):
     protocol: str
-    """TCP or UDP."""
+    """The protocol, TCP or UDP."""
     host_ip: str
-    """Empty or 0.0.0.0: the node's."""
+    """The address to listen on; empty or 0.0.0.0 means the node's."""
     host_port: int
     container_port: int
 
 
 class HostPorts:
-    """The listeners of all pods of a node."""
+    """The host port listeners of all pods on a node."""
 
     def __init__(self, node_address: str, sources: SourceSockets) -> None:
         """`node_address`: empty if all addresses of the machine are the node's."""
@@ -31,7 +31,9 @@ class HostPorts:
         self._relays = Relays("host-ports")
 
     async def open(self, sandbox_id: str, pod: str, ports: Iterable[HostPort]) -> None:
-        """Lead all of them to the address `pod`, or none; the OSError names the port."""
+        """Forward all of the ports to the pod IP `pod`, or none; an OSError names the failed
+        port.
+        """
         for protocol, host_ip, host_port, container_port in ports:
             address = self._node_address if host_ip in ("", ANY) else host_ip
             try:

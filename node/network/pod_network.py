@@ -1,8 +1,8 @@
-"""Where a pod gets a network namespace or an address: a seam, for other networks too.
+"""The interface that gives a pod its address or network namespace, and two implementations.
 
-`LoopbackNetwork` needs no set-up and no privilege: Linux answers on all of 127.0.0.0/8, so a pod's
-address is merely a free one of the node's range. `BridgeNetwork` does the same with a router's
-network, and gives a namespace to the pods that ask for one.
+`LoopbackNetwork` needs no setup and no privileges: Linux responds on all of 127.0.0.0/8, so a pod's
+address is just a free one in the node's range. `BridgeNetwork` does the same with a router's
+network, and gives a namespace to the pods that request one.
 """
 
 import logging
@@ -23,12 +23,14 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Attachment:
-    """A sandbox's place in the network."""
+    """The addresses and network namespace of a sandbox."""
 
     addresses: tuple[str, ...]
-    """The main one first."""
+    """The sandbox's IP addresses, the main one first."""
     namespace: Namespace | None
-    """The caller closes it once the sandbox holds it. None: the address is one of the machine."""
+    """The namespace, which the caller closes once the sandbox holds it. None if the address is
+    local to the machine.
+    """
 
 
 class PodNetwork(Protocol):
@@ -36,34 +38,38 @@ class PodNetwork(Protocol):
 
     has_namespaces: bool
     node_address: str
-    """Stands for "all addresses" of a node that shares its machine; otherwise empty."""
+    """The address that replaces 0.0.0.0 on a node that shares its machine; otherwise empty."""
 
     @property
     def trouble(self) -> str:
-        """Why no pod can be attached now, for people; empty when it can."""
+        """The reason why no pod can be attached right now, or "" if pods can."""
 
     def configure(self, cidrs: Sequence[str]) -> None:
-        """The node's ranges; sandboxes that have addresses keep them. Raises NetworkError."""
+        """Set the node's pod CIDRs; attached sandboxes keep their addresses. Raises
+        NetworkError.
+        """
 
     async def restore(
         self, sandbox_id: str, held: Sequence[str], ports: Sequence[HostPort]
     ) -> None:
-        """The addresses and ports that a sandbox had before this process started."""
+        """Reserve the addresses and host ports that a sandbox had before this process started."""
 
     async def attach(
         self, sandbox_id: str, ports: Sequence[HostPort] = (), *, own_namespace: bool = False
     ) -> Attachment:
-        """For a new sandbox. Raises NetworkError, and has changed nothing then."""
+        """Attach a new sandbox to the network. Raises NetworkError, and then changes nothing."""
 
     async def detach(self, sandbox_id: str) -> None:
-        """An unknown sandbox is no error."""
+        """Free a sandbox's addresses and host ports. An unknown sandbox is not an error."""
 
     async def close(self) -> None:
         """Close the host ports; sandboxes stay attached."""
 
 
 class LoopbackNetwork:
-    """Addresses that are the machine's own; of a node's ranges it uses the first."""
+    """A `PodNetwork` whose addresses are local to the machine. It uses the node's first pod
+    CIDR.
+    """
 
     has_namespaces = False
     _within = IPv4Network("127.0.0.0/8")
@@ -113,7 +119,9 @@ class LoopbackNetwork:
         await self._host_ports.close()
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
-        """A socket from which the pod at `endpoint` sees the address `client`, if one can be."""
+        """Return a socket whose traffic `endpoint` sees as coming from `client`, if that is
+        possible.
+        """
         return addresses.local_source_socket(kind, client, endpoint)
 
     def _use_range(self, pods: IPv4Network) -> None:
@@ -126,7 +134,7 @@ class LoopbackNetwork:
 
 
 class BridgeNetwork(LoopbackNetwork):
-    """A node's bridge in the router of its cluster."""
+    """A `PodNetwork` that connects pods to the node's bridge in the cluster's router."""
 
     has_namespaces = True
 

@@ -1,4 +1,4 @@
-"""Whether network namespaces would work on this machine, found out before a cluster needs them."""
+"""Checks whether network namespaces would work on this machine, before a cluster needs them."""
 
 import contextlib
 import errno
@@ -12,15 +12,17 @@ from podling.node.network.kernel.rtnetlink import LOCAL_TABLE, Route, RouteSocke
 from podling.node.network.router import UPLINK, Router
 
 _WELL_KNOWN = {32, 42, 43, 88, 89, *range(96, 112), 128, 152}
-"""Defaults of Weave, k3s, Podman, kubeadm, Google Cloud and MicroK8s."""
+"""The second octets of the default 10.x networks of Weave, k3s, Podman, kubeadm, Google Cloud and
+MicroK8s.
+"""
 CANDIDATES = [IPv4Network((10 << 24 | n << 16, 16)) for n in range(16, 200) if n not in _WELL_KNOWN]
 PROBE_SECONDS = 0.25
 PROBES = 6
-"""For more than a second, after which a lost ARP request is repeated."""
+"""The number of probe packets: enough to span the second after which a lost ARP is repeated."""
 
 
 def networks_in_use() -> list[IPv4Network]:
-    """What a cluster must not hide from the machine: its routes, gateways and name servers."""
+    """Return the networks that a cluster must not shadow: routes, gateways and name servers."""
     with contextlib.closing(RouteSocket()) as host:
         routes = host.routes()
     # Shorter ones are default routes, whole or as the two halves that VPNs add.
@@ -33,7 +35,7 @@ def networks_in_use() -> list[IPv4Network]:
 
 
 def check(router: Router) -> None:
-    """Send what pods will send. Raises OSError, with the remedy if a firewall is in the way."""
+    """Send test traffic as pods would. Raises OSError, with the remedy if a firewall blocks it."""
     router.add_bridge("probe")
     if not _arrives(router, socket.socket(type=socket.SOCK_DGRAM), router.host_address):
         raise _blocked("INPUT", "iptables -I INPUT -i podling+ -j ACCEPT")

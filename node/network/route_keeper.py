@@ -14,11 +14,13 @@ log = logging.getLogger(__name__)
 _GROUPS = 0x1 | 0x10 | 0x40
 """linux/rtnetlink.h: RTMGRP_LINK, RTMGRP_IPV4_IFADDR and RTMGRP_IPV4_ROUTE."""
 SETTLE_SECONDS = 1.0
-"""Changes come in bursts, which are checked together."""
+"""Seconds to wait after a routing change, so that a burst of changes is checked together."""
 
 
 class RouteKeeper:
-    """A component. The kernel announces every change, so it does nothing at rest."""
+    """The component that restores lost routes. It waits for kernel notifications, and never
+    polls.
+    """
 
     name = "route-keeper"
 

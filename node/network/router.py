@@ -51,12 +51,14 @@ _POD_SYSCTLS = {
 
 
 def link_name(network: IPv4Network) -> str:
-    """That of the machine's link and nftables table: podling10-44 for 10.44.0.0/16."""
+    """Return the name of the machine's link and nftables table: podling10-44 for 10.44.0.0/16."""
     return "podling{}-{}".format(*network.network_address.packed)
 
 
 class Router:
-    """One process's handle. Every call raises OSError, and takes a millisecond or two."""
+    """One process's handle on the router. Every call takes a millisecond or two, and may raise
+    OSError.
+    """
 
     def __init__(self, network: IPv4Network, namespace: Namespace, table: socket.socket) -> None:
         """`network` is a /16; `table` the netlink socket that owns the machine's rules."""
@@ -70,7 +72,9 @@ class Router:
 
     @classmethod
     def create(cls, network: IPv4Network, owner: str) -> "Router":
-        """`owner` becomes the link's alias. Raises FileExistsError if the network has a router."""
+        """Create a router whose link has the alias `owner`. Raises FileExistsError if one
+        exists.
+        """
         with contextlib.ExitStack() as undo:
             table = undo.enter_context(netlink.connect(netlink.NETFILTER))
             router = cls(network, Namespace.create(), table)
@@ -98,7 +102,8 @@ class Router:
         return Route(addresses, self.link.index, None, self.host_address, LOCAL_TABLE, local=True)
 
     def repair(self, pods: IPv4Network | None = None) -> bool:
-        """Restore the machine's link and routes, also those to a node's `pods`; whether it had to.
+        """Restore the machine's link and routes, including those to `pods`; return whether any was
+        lost.
 
         Linux deletes the routes through a link that goes down, and does not bring them back.
         """
@@ -118,7 +123,9 @@ class Router:
         return True
 
     def add_bridge(self, name: str) -> None:
-        """Idempotent. The router has the same address on all of them."""
+        """Create a bridge in the router if it is missing. The router has the same address on
+        each.
+        """
         with contextlib.suppress(FileExistsError):
             self.inside.add_bridge(Link(name, mac_of(self.address), self.link.mtu))
         self.inside.put_address(self.inside.set_up(name), IPv4Interface(self.address))
@@ -132,9 +139,10 @@ class Router:
             self.host.put_route(self.local_route(addresses))
 
     def add_pod(self, address: IPv4Interface, name: str) -> Namespace:
-        """A namespace whose eth0 has `address`, of a node's range; `name` names the veth.
+        """Create a pod's network namespace, whose eth0 has `address`; `name` is that of its veth.
 
-        The pod's only route is the router, as its range also holds pods without a namespace.
+        The pod's only route is through the router, since its range also has pods without a
+        namespace.
         """
         bridge = self.inside.link(_bridge(address.network))
         with contextlib.ExitStack() as undo:

@@ -1,4 +1,4 @@
-"""One router for all processes of a cluster: it lasts while any of them lives.
+"""Shares one router among all processes of a cluster; it lasts while any of them lives.
 
 The first one creates it. Each notes its two descriptors in a folder, in a file named by its pid,
 and later ones copy them from a process that still runs (pidfd_getfd(2)).
@@ -21,7 +21,7 @@ _ALIAS_MAX = 200
 
 
 def acquire(network: IPv4Network, folder: Path) -> Router:
-    """The router of those who share `folder`.
+    """Return the router of the processes that share `folder`, creating it if necessary.
 
     Raises OSError; FileExistsError if the machine uses the network otherwise.
     """
@@ -37,7 +37,9 @@ def acquire(network: IPv4Network, folder: Path) -> Router:
 
 
 def remove_links(folder: Path) -> None:
-    """After the last holder has ended: do now what the kernel would do in a moment."""
+    """Delete the router's links at once after its last holder has ended, as the kernel soon
+    would.
+    """
     with contextlib.closing(RouteSocket()) as host:
         for _, name in socket.if_nameindex():
             link = host.find_link(name) if name.startswith("podling") else None
@@ -63,7 +65,10 @@ def _create(network: IPv4Network, folder: Path) -> Router:
 
 
 def _from_holders(network: IPv4Network, folder: Path) -> Router | None:
-    """None if all have ended. Raises OSError rather than have a router in use replaced."""
+    """Copy the router from a process that holds it, or return None if all have ended.
+
+    Raises OSError if copying is not possible, so that a router in use is never replaced.
+    """
     failure = None
     for note in folder.glob("[0-9]*"):
         try:
@@ -81,7 +86,10 @@ def _from_holders(network: IPv4Network, folder: Path) -> Router | None:
 
 
 def _copy_descriptors(note: Path) -> list[int]:
-    """Raises OSError if the process has ended or closed them, or the pid is another's now."""
+    """Copy the descriptors that a holder's file lists.
+
+    Raises OSError if the process has ended or closed them, or its PID was reused.
+    """
     copies = []
     with contextlib.ExitStack() as undo:
         for line in note.read_text().splitlines():

@@ -20,7 +20,7 @@ _BROADCAST = b"\xff" * 6
 
 
 class LocalRoutes:
-    """The announcer's `VirtualAddresses`."""
+    """The announcer's `VirtualAddresses`, implemented as `local` routes."""
 
     def __init__(self) -> None:
         self._held = contextlib.ExitStack()
@@ -28,7 +28,10 @@ class LocalRoutes:
         self._link = 0
 
     def add(self, address: str) -> None:
-        """Raises OSError; without root, only if the machine does not have the address anyway."""
+        """Give the machine an address, and announce it by ARP.
+
+        Raises OSError. Without root it succeeds only if the address is already local.
+        """
         try:
             self._link = self._link or self._add_link()
         except PermissionError:
@@ -60,7 +63,7 @@ class LocalRoutes:
         return Route(destination, self._link, table=LOCAL_TABLE, local=True, metric=self._link)
 
     def _announce(self, address: IPv4Address) -> None:
-        """A gratuitous ARP (RFC 5227), for neighbours that remember another machine."""
+        """Send a gratuitous ARP (RFC 5227), for neighbors that have cached another machine."""
         for route in self._host.routes():
             if address in route.destination and route.link and not (route.local or route.gateway):
                 link = self._host.link(route.link)

@@ -1,15 +1,13 @@
-"""The container runtime: pods as ordinary processes, behind CRI v1 on a Unix socket.
+"""The container runtime: runs pods as ordinary processes, behind CRI v1.
 
-Two processes, so that pods outlive the agent that manages them:
+It has two processes, so that pods outlive the node process that manages them:
 
-* `shim` owns the processes: it forks them, reaps them, writes their logs, keeps their exit
-  codes, and takes them along when it dies;
-* `cri` owns the meaning: sandboxes, containers, images, addresses. It lives in the node agent's
-  process, may be restarted at any time, and finds everything again in its records and in the
-  shim's.
+* `shim` owns the container processes. It forks and reaps them, writes their logs, keeps their
+  exit codes, and kills them when it dies.
+* `cri` implements sandboxes, containers, images and addresses. It runs in the node process, may
+  be restarted at any time, and recovers its state from its own records and the shim's.
 
     CRI client --gRPC--> cri --frames over a socket--> shim --fork, exec--> processes
 
-May live here: what a CRI runtime knows. Must not: anything of Kubernetes (never `podling.kube`) or
-of the kubelet.
+This package knows nothing of Kubernetes, and never imports `podling.kube` or the kubelet.
 """

@@ -1,6 +1,5 @@
-"""What a container is given: configuration, arguments, environment, references. Pure.
+"""Builds the CRI configuration of containers: arguments, environment, DNS and security. Pure.
 
-From a pod's spec, its ConfigMaps and Secrets, and the node's facts to the values that CRI wants.
-May live here: what follows from those alone. Reading the objects and writing files is done by
-`volumes` and `pods`.
+The inputs are a pod's spec, its ConfigMaps and Secrets, and facts about the node. Reading objects
+and writing files is done by `volumes` and `pods`.
 """

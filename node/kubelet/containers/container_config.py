@@ -1,4 +1,4 @@
-"""From a pod's spec to CRI's sandbox and container configurations. Pure.
+"""Builds CRI's sandbox and container configurations from a pod's spec. Pure.
 
 The labels are those that crictl and every other CRI tool look for.
 """
@@ -86,7 +86,7 @@ def _words(words: Sequence[str] | None, environment: Mapping[str, str]) -> list[
 
 
 def _bytes(text: str) -> bytes:
-    """With those of a Secret that are no text as they were (see `environment`)."""
+    """Encode an environment value, restoring the non-text bytes of a Secret (see `environment`)."""
     return text.encode(errors="surrogateescape")
 
 

@@ -1,4 +1,4 @@
-"""What a pod may know about itself: `fieldRef` and `resourceFieldRef`. Pure.
+"""The downward API: the values of `fieldRef` and `resourceFieldRef`. Pure.
 
 Sources: Kubernetes documentation, "Downward API", and the API reference of ObjectFieldSelector and
 ResourceFieldSelector.
@@ -17,7 +17,7 @@ _SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.+)'\]")
 
 @dataclass(frozen=True, slots=True)
 class PodFacts:
-    """What the kubelet adds to a pod's own fields."""
+    """The facts that the downward API needs beyond the pod object: addresses and node resources."""
 
     pod_ips: tuple[str, ...]
     host_ips: tuple[str, ...]
@@ -74,7 +74,7 @@ def resource_value(pod: Object, reference: Object, container_name: str, facts: P
 
 
 def _lines(values: Mapping[str, str]) -> str:
-    """`key="value"` a line, sorted, the value quoted as Go does."""
+    """Format labels or annotations as sorted `key="value"` lines, quoted as Go does."""
     return "\n".join(f"{key}={_quote(value)}" for key, value in sorted(values.items()))
 
 

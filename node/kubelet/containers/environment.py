@@ -1,16 +1,14 @@
-"""A container's environment variables, from everywhere they may come from. Pure.
-
-Later sources win over earlier ones; a service's variables and POD_IP only fill gaps:
+"""Builds a container's environment variables from all their sources. Pure.
 
 1. `envFrom`, in order;
-2. `env`, in order, each value expanded with what was declared before it;
-3. services (see service_environment) and POD_IP.
+2. `env`, in order, which overrides it and may refer to earlier variables;
+3. Service variables (see `service_environment`) and POD_IP, which only fill gaps.
 
-POD_IP is ours: in the loopback network a server must bind the pod's own address, and this is how
-it gets that address.
+POD_IP is Podling's own: on the loopback network a server must bind its pod's address, and this
+variable provides it.
 
-Values are strings as `os.environ` has them: bytes that are no text are surrogates in them (PEP
-383), and the container gets them as they were.
+Values are strings as in `os.environ`: non-text bytes are surrogates (PEP 383), and the container
+gets the original bytes.
 """
 
 import re
@@ -34,13 +32,15 @@ _ASSIGNMENT = re.compile(r"^[ \t]*([^#=\s]+)=(?:'([^']*)'|(.*))", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class EnvironmentInputs:
-    """What a pod's containers share when their environment is made."""
+    """The objects, Services and facts from which the environments of a pod's containers are
+    built.
+    """
 
     sources: Sources
     services: Mapping[str, str]
     facts: PodFacts
     read_file: Callable[[str, str], str] = lambda volume, path: ""
-    """The text of a file in one of the pod's volumes."""
+    """Returns the text of a file, given the name of one of the pod's volumes and a path."""
 
 
 def build(pod: Object, spec: Object, inputs: EnvironmentInputs) -> dict[str, str]:
@@ -73,7 +73,7 @@ def _all_of(source: Object, sources: Sources) -> dict[str, str]:
 def _value(
     pod: Object, spec: Object, entry: Object, known: Mapping[str, str], inputs: EnvironmentInputs
 ) -> str | None:
-    """None leaves the variable out: an optional key that is not there."""
+    """Return the value of one `env` entry, or None if it refers to a missing optional key."""
     origin = entry.get("valueFrom")
     if not origin:
         return expansion.expand(entry.get("value", ""), known)
@@ -108,7 +108,7 @@ def _key(pod: Object, kind: str, selector: Object, sources: Sources) -> str | No
 
 
 def _file_key(selector: Object, inputs: EnvironmentInputs) -> str | None:
-    """From a file of lines `NAME='value'`, usually written by an init container."""
+    """Return the value of a `fileKeyRef`, from a file of `NAME='value'` lines in a volume."""
     key, path = selector["key"], selector["path"]
     for match in _ASSIGNMENT.finditer(inputs.read_file(selector["volumeName"], path)):
         if match[1] == key:

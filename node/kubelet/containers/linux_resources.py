@@ -1,4 +1,4 @@
-"""Requests and limits as CRI's messages. Pure."""
+"""Converts resource requests and limits to and from CRI messages. Pure."""
 
 from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
@@ -8,7 +8,7 @@ from podling.node.kubelet.planning import resources
 from podling.node.kubelet.planning.resources import CPU_PERIOD, LinuxResources
 
 MEMORY_REQUEST = "podling.io/memory-request"
-"""Annotation of a container, in bytes: CRI has no field for it."""
+"""The container annotation with the memory request in bytes, for which CRI has no field."""
 
 
 def of_sandbox(pod: Object, facts: NodeFacts) -> cri.LinuxContainerResources:
@@ -18,7 +18,7 @@ def of_sandbox(pod: Object, facts: NodeFacts) -> cri.LinuxContainerResources:
 
 
 def add_to(config: cri.ContainerConfig, pod: Object, spec: Object, facts: NodeFacts) -> None:
-    """Complete the configuration of the container `spec`."""
+    """Add the resource settings of the container `spec` to its CRI configuration."""
     wanted = resources.of_container(pod, spec)
     memory = quantity.parse(facts.allocatable.get("memory", "0")).value()
     config.linux.resources.CopyFrom(message(wanted))
@@ -37,7 +37,7 @@ def message(wanted: LinuxResources) -> cri.LinuxContainerResources:
 
 
 def reported(status: cri.ContainerStatus) -> LinuxResources | None:
-    """What the container has; None if its runtime does not report it."""
+    """Return the resources that a container actually has, or None if the runtime does not say."""
     if not status.resources.HasField("linux"):
         return None
     has = status.resources.linux

@@ -1,4 +1,4 @@
-"""What is known about the node as a whole; filled in while the kubelet starts. Pure."""
+"""Facts about the node, which the kubelet collects while it starts. Pure."""
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
@@ -11,22 +11,22 @@ from podling.node.kubelet.containers.pod_dns import DnsDefaults
 
 @dataclass(slots=True)
 class NodeFacts:
-    """One mutable record that all workers read; every field has its value before the first pod."""
+    """The node facts that all pod workers share. Every field is set before the first pod starts."""
 
     runtime_name: str = ""
-    """Begins every container id."""
+    """The name of the runtime, which is the prefix of every container ID."""
     host_ips: tuple[str, ...] = ()
     """The node's addresses, the main one first."""
     dns: DnsDefaults = field(default_factory=lambda: DnsDefaults(()))
     allocatable: dict[str, str] = field(default_factory=dict)
     pod_pids_limit: int = 0
     capabilities: Object = field(default_factory=dict)
-    """What the runtime can do for a pod."""
+    """The capabilities that Podling's runtime reports; empty for other runtimes."""
     runtime_handlers: list[Object] = field(default_factory=list)
-    """As in a Node's status."""
+    """The runtime's handlers, as in a Node's `status.runtimeHandlers`."""
     cgroup_parent: str = ""
     seccomp_directory: str = ""
-    """Holds the seccomp profiles of type Localhost."""
+    """The directory with the seccomp profiles of type Localhost."""
 
     @property
     def default_level(self) -> str:
@@ -43,7 +43,7 @@ class NodeFacts:
         return () if features.get(handler, {}).get("userNamespaces") else [Feature.USER_NAMESPACE]
 
     def mounts_files_at(self, handler: str) -> bool:
-        """As `mounts_files`, for the pods of one runtime handler."""
+        """Like `mounts_files`, for the pods of one runtime handler."""
         return self.mounts_files and Feature.NAMESPACES not in self.lacking(handler)
 
     @property
@@ -56,7 +56,7 @@ class NodeFacts:
 
 
 class Recorder(Protocol):
-    """Where Events go (`podling.kube.control.event_recorder.EventRecorder`)."""
+    """The interface for recording Events, which `kube.control.event_recorder` implements."""
 
     def event(
         self, obj: Object, type_: str, reason: str, message: str, *, field_path: str = ""

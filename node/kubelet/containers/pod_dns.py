@@ -1,4 +1,4 @@
-"""A pod's names and how it looks up others: hostname, /etc/hosts, /etc/resolv.conf. Pure.
+"""Builds a pod's hostname, /etc/hosts and /etc/resolv.conf. Pure.
 
 Sources: Kubernetes documentation, "DNS for Services and Pods" and "Adding entries to Pod /etc/hosts
 with HostAliases".
@@ -16,9 +16,9 @@ HOSTS = "/etc/hosts"
 MACHINE_NAME = "host.podling.internal"
 DNS_PORT = 53
 SERVER_LIMIT, SEARCH_LIMIT = 3, 32
-"""Name servers and search domains that resolvers read."""
+"""The most name servers and search domains that resolvers read."""
 HOSTNAME_LIMIT = 64
-"""Characters: the kernel's HOST_NAME_MAX."""
+"""The longest hostname, in characters: the kernel's HOST_NAME_MAX."""
 STANDARD_HOSTS = (
     "127.0.0.1\tlocalhost",
     "::1\tlocalhost ip6-localhost ip6-loopback",
@@ -40,7 +40,7 @@ class DnsDefaults:
     servers: tuple[str, ...]
     domain: str = "cluster.local"
     port: int = DNS_PORT
-    """Where the servers listen. A resolver file can name no other port than 53 (resolv.conf(5))."""
+    """The port of the name servers. resolv.conf(5) can name only port 53."""
     node_resolver: str = ""
     """The text of the node's resolv.conf."""
     node_hosts: str = ""
@@ -48,16 +48,16 @@ class DnsDefaults:
     machine_address: str = ""
     """The address of MACHINE_NAME; empty if it has none."""
     redirected: bool = False
-    """Whether the runtime leads what pods send to port 53 to `port`."""
+    """Whether the runtime redirects the pods' traffic for port 53 to `port`."""
 
     @property
     def nameable(self) -> bool:
-        """Whether a pod's resolver file can lead to them."""
+        """Whether a pod's resolv.conf can point at the cluster's name servers."""
         return bool(self.servers) and (self.port == DNS_PORT or self.redirected)
 
 
 def kernel_hostname(pod: Object, dns: DnsDefaults) -> str:
-    """What `hostname` prints in the pod. Raises HostnameError."""
+    """Return the hostname to set in the pod's UTS namespace. Raises HostnameError."""
     name = _names(pod, dns)[0 if pod["spec"].get("setHostnameAsFQDN") else -1]
     if len(name) > HOSTNAME_LIMIT:
         raise HostnameError(
@@ -91,7 +91,7 @@ def wants_cluster_dns(pod: Object) -> bool:
 
 
 def resolver(pod: Object, dns: DnsDefaults) -> cri.DNSConfig:
-    """What `dnsPolicy` says, with `dnsConfig` merged into it."""
+    """Return the pod's DNS configuration: that of its `dnsPolicy`, merged with `dnsConfig`."""
     servers, searches, options = _parse(
         "" if pod["spec"].get("dnsPolicy") == "None" else dns.node_resolver
     )

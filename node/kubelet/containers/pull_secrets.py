@@ -16,13 +16,15 @@ from podling.node.kubelet.containers.references import (
 
 
 def of_pod(pod: Object) -> list[Reference]:
-    """Secrets that are not there are no error: the image may be public."""
+    """Return references to the pod's pull secrets. They are optional, as the image may be
+    public.
+    """
     secrets = pod["spec"].get("imagePullSecrets") or []
     return [Reference(SECRET, each["name"], optional=True) for each in secrets if each.get("name")]
 
 
 def credentials(image: str, secrets: Iterable[Reference], sources: Sources) -> list[Credentials]:
-    """What to try, in this order."""
+    """Return the credentials from the pull secrets that match an image, in the order to try."""
     try:
         reference = references.parse(image)
     except references.InvalidReference:
@@ -35,7 +37,7 @@ def credentials(image: str, secrets: Iterable[Reference], sources: Sources) -> l
 
 
 def _auths(secret: Reference, sources: Sources) -> Any:
-    """Of a Secret of type kubernetes.io/dockerconfigjson, or the older kubernetes.io/dockercfg."""
+    """Return the registry entries of a dockerconfigjson Secret, or of a legacy dockercfg one."""
     try:
         data = sources.data(secret) or {}
         if ".dockerconfigjson" in data:

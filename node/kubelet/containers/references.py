@@ -28,34 +28,34 @@ class Reference:
 
 
 TRUST_BUNDLES: Final = Reference(TRUST_BUNDLE, "")
-"""A pod may select them by their signer and labels, so it depends on all."""
+"""A reference to all ClusterTrustBundles, since a pod may select them by signer and labels."""
 
 
 @dataclass(frozen=True, slots=True)
 class TokenReference:
-    """A token of the pod's service account."""
+    """A service account token that a pod's projected volume requests."""
 
     audience: str
     """The token's audience; empty: the API server."""
     seconds: int
-    """How long it is to be good."""
+    """The requested lifetime of the token."""
 
 
 @dataclass(frozen=True, slots=True)
 class CertificateReference:
-    """A certificate of the pod's own."""
+    """A pod certificate that a projected volume requests."""
 
     signer: str
     key_type: str
     seconds: int
-    """How long it may be good at most; 0: as the API server decides."""
+    """The longest lifetime of the certificate; 0 lets the API server decide."""
     annotations: tuple[tuple[str, str], ...]
-    """For the signer."""
+    """The annotations to pass to the signer."""
 
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """PEM texts."""
+    """A pod's private key and certificate chain, in PEM."""
 
     key: bytes = field(repr=False)
     chain: bytes
@@ -66,7 +66,7 @@ Tokens = Mapping[TokenReference, str]
 
 
 class MissingReferenceError(Exception):
-    """Something that a pod refers to is not there; the text names it."""
+    """An object or key that a pod refers to is missing; the message names it."""
 
 
 class VolumeError(MissingReferenceError):
@@ -84,7 +84,9 @@ class Sources:
     """The PersistentVolumes of the pod's claims, by the name of the pod's volume."""
 
     def data(self, reference: Reference) -> dict[str, bytes] | None:
-        """All entries, decoded; None if the object is absent and may be."""
+        """Return the decoded entries of a ConfigMap or Secret, or None if it is optional and
+        absent.
+        """
         found = self.objects.get((reference.kind, reference.name))
         if found is None:
             if reference.optional:
@@ -94,7 +96,7 @@ class Sources:
 
 
 def of_environment(spec: Object) -> Iterator[Reference]:
-    """What one container's environment refers to."""
+    """Yield the ConfigMaps and Secrets that one container's environment refers to."""
     for entry in spec.get("envFrom") or []:
         yield from _reference(entry, "configMapRef", "secretRef")
     for entry in spec.get("env") or []:
@@ -102,18 +104,18 @@ def of_environment(spec: Object) -> Iterator[Reference]:
 
 
 def of_volumes(pod: Object) -> Iterator[Reference]:
-    """What the pod's volumes refer to."""
+    """Yield the API objects that the pod's volumes refer to."""
     for volume in pod["spec"].get("volumes") or []:
         yield from of_volume(volume)
 
 
 def tokens_of(pod: Object) -> Iterator[TokenReference]:
-    """The tokens that the pod's volumes show."""
+    """Yield the service account tokens that the pod's projected volumes request."""
     return map(token_reference, _projected(pod, "serviceAccountToken"))
 
 
 def certificates_of(pod: Object) -> Iterator[CertificateReference]:
-    """The certificates that the pod's volumes show."""
+    """Yield the pod certificates that the pod's projected volumes request."""
     return map(certificate_reference, _projected(pod, "podCertificate"))
 
 

@@ -1,4 +1,4 @@
-"""From `securityContext` and the host namespace fields to their CRI messages. Pure."""
+"""Converts `securityContext` and the host namespace fields to CRI messages. Pure."""
 
 import posixpath
 
@@ -9,7 +9,7 @@ from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
 from podling.node.kubelet.planning import pod_spec, sysctls
 
 APPARMOR = "container.apparmor.security.beta.kubernetes.io/"
-"""With a container's name, the annotation that preceded the field `appArmorProfile`."""
+"""The prefix of the per-container annotation that preceded the field `appArmorProfile`."""
 USER_ID_MAX = 2**31 - 1
 
 
@@ -37,7 +37,7 @@ def apply_to_sandbox(pod: Object, linux: cri.LinuxPodSandboxConfig) -> None:
 def apply_to_container(
     pod: Object, spec: Object, context: cri.LinuxContainerSecurityContext
 ) -> None:
-    """Set all that follows from the pod alone; `complete` does the rest."""
+    """Set the CRI security context from the pod's spec; `complete` adds what needs the image."""
     given = effective(pod, spec)
     _namespaces(pod, context.namespace_options)
     if given.get("runAsUser") is not None:
@@ -68,7 +68,7 @@ def apply_to_container(
 def complete(
     context: cri.LinuxContainerSecurityContext, image: cri.Image, seccomp_directory: str
 ) -> None:
-    """Add what CRI requires: a user with every group, and an absolute path of a seccomp profile."""
+    """Add what CRI requires: a user if a group is set, and an absolute seccomp profile path."""
     if context.HasField("run_as_group") and not context.HasField("run_as_user"):
         if image.username:
             context.run_as_username = image.username
@@ -79,7 +79,7 @@ def complete(
 
 
 def breaks_non_root(pod: Object, spec: Object, image: cri.Image) -> str:
-    """Why a container that must not run as root would, or might; empty if all is well."""
+    """Return an error text if a `runAsNonRoot` container would or might run as root, or ""."""
     merged = effective(pod, spec)
     if not merged.get("runAsNonRoot"):
         return ""

@@ -18,7 +18,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 API_PORT = "KUBERNETES_SERVICE_PORT"
-"""Where clients in pods look for the API server, beside KUBERNETES_SERVICE_HOST."""
+"""The variable with the API server's port, which clients read with KUBERNETES_SERVICE_HOST."""
 
 
 def variables(
@@ -29,11 +29,11 @@ def variables(
     api_server: Object | None,
     api_port: int = 0,
 ) -> dict[str, str]:
-    """What a pod in `namespace` gets.
+    """Return the Service environment variables of a pod in `namespace`.
 
-    `services` are those of the pod's namespace and count only with `links` (the pod's
-    `enableServiceLinks`); `api_server`, the service `kubernetes`, is in every environment, with
-    `api_port` in the place of its port if that is not 0.
+    `services` are those of the namespace, and are used only with `links` (the pod's
+    `enableServiceLinks`). `api_server`, the Service `kubernetes`, is always included, with
+    `api_port` in place of its port if that is not 0.
     """
     found: dict[str, str] = {}
     if api_server is not None and _has_address(api_server):
@@ -52,9 +52,9 @@ def _has_address(service: Object) -> bool:
 
 
 def _read(service: Object) -> dict[str, str]:
-    """One that cannot be read gives nothing, and keeps no pod from starting.
+    """Return the variables of a Service, or none if it is malformed, so that pods still start.
 
-    The service proxy of this node logs the same.
+    The node's service proxy logs such a Service.
     """
     try:
         return _of_service(service)

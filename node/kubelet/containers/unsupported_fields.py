@@ -12,11 +12,11 @@ from podling.node.kubelet.containers import security_context
 from podling.node.kubelet.planning import pod_spec
 
 Row = tuple[Feature, str, object]
-"""The feature needed, the field's name for people, and a value that is true if the pod uses it."""
+"""The required feature, the field's display name, and a value that is true if the pod uses it."""
 
 
 def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
-    """The fields without which the pod runs at a level that lacks these features."""
+    """Return the pod's fields that are ignored at an isolation level lacking these features."""
     rows = list(_pod_wishes(pod))
     for spec in pod_spec.all_containers(pod):
         rows += _container_wishes(pod, spec)
@@ -25,7 +25,7 @@ def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
 
 
 def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
-    """The fields that keep the container `spec` from running at such a level."""
+    """Return the security fields that keep a container from running without these features."""
     context = security_context.effective(pod, spec)
     rows: list[Row] = [
         (Feature.NAMESPACES, "readOnlyRootFilesystem", context.get("readOnlyRootFilesystem")),
@@ -55,7 +55,7 @@ def of_volumes(volumes: Iterable[Object]) -> list[str]:
 
 
 def message(fields: list[str], handler: str) -> str:
-    """For the Event or the container's status."""
+    """Return the message that lists unsupported fields, for an Event or a container status."""
     level = f' at isolation level "{handler}"' if handler else ""
     return f"this node cannot apply{level}: {', '.join(fields)}"
 

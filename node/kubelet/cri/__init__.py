@@ -1,5 +1,5 @@
-"""The container runtime as the kubelet sees it: calls, events, and a cache of what it holds.
+"""The kubelet's side of CRI: calls to the runtime, its events, and a cache of its state.
 
-Everything that speaks CRI is here. `cri_values` and `runtime_cache` are pure; above, no module
-handles a protobuf message of a pod's state.
+`cri_values` and `runtime_cache` are pure. No module above this package handles a protobuf message
+about a pod's state.
 """

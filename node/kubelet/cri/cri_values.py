@@ -1,4 +1,4 @@
-"""CRI's messages as the kubelet's plain values. Pure."""
+"""Converts CRI's status messages into the kubelet's plain values. Pure."""
 
 from collections.abc import Iterable
 
@@ -30,7 +30,7 @@ def snapshot(
 
 
 def by_pod(containers: Iterable[cri.ContainerStats]) -> list[cri.PodSandboxStats]:
-    """Statistics of sandboxes that have only those of their containers."""
+    """Group container statistics into sandbox statistics, by the pod UID in their labels."""
     pods: dict[str, cri.PodSandboxStats] = {}
     for stats in containers:
         labels = stats.attributes.labels

@@ -1,8 +1,8 @@
-"""The newest that is known of every pod in the runtime. Pure.
+"""A cache of the newest known runtime state of every pod. Pure.
 
-It is fed by events, by the responses to our own calls and by lists, which may arrive out of order.
-A response is newer than all that was known when its call began, and a container's state only moves
-forward. Only where neither decides does the later timestamp count, since the clock may be set back.
+It is fed by events, by responses to the kubelet's calls, and by lists, which may arrive out of
+order. A response is newer than everything known when its call began, and a container's state only
+moves forward. Timestamps decide only when neither rule does, since the clock may be set back.
 """
 
 from collections.abc import Iterable
@@ -17,7 +17,7 @@ from podling.node.kubelet.planning.runtime_status import (
 )
 
 REMEMBERED = 1000
-"""Removed sandboxes whose late events are still recognised as late."""
+"""The number of removed sandboxes that are remembered, so that their late events are ignored."""
 _PROGRESS = {ContainerState.CREATED: 0, ContainerState.RUNNING: 1, ContainerState.EXITED: 2}
 
 
@@ -34,7 +34,9 @@ class Snapshot:
     """Nanoseconds since the epoch, by the runtime's clock; compared with other snapshots only."""
 
     def is_ahead_of(self, other: "Snapshot") -> bool:
-        """Whether the sandbox or a container that both have is further along in its life here."""
+        """Return whether the sandbox, or a container in both snapshots, is in a later state
+        here.
+        """
         before = {each.id: _PROGRESS.get(each.state, 2) for each in other.containers}
         return (other.sandbox.ready and not self.sandbox.ready) or any(
             _PROGRESS.get(each.state, 0) > before.get(each.id, 2) for each in self.containers
@@ -43,7 +45,7 @@ class Snapshot:
 
 @dataclass(slots=True)
 class RuntimeCache:
-    """Snapshots by sandbox id, put together pod by pod on request."""
+    """Holds a snapshot of each sandbox, and combines those of one pod on request."""
 
     _snapshots: dict[str, Snapshot] = field(default_factory=dict)
     _by_pod: dict[str, set[str]] = field(default_factory=dict)
@@ -57,11 +59,11 @@ class RuntimeCache:
         return list(self._by_pod)
 
     def containers(self) -> list[Container]:
-        """Of all pods."""
+        """Return the containers of all pods."""
         return [each for snapshot in self._snapshots.values() for each in snapshot.containers]
 
     def pod(self, uid: str) -> PodRuntime | None:
-        """All that the runtime holds of one pod; None if nothing."""
+        """Return the sandboxes and containers of one pod, or None if the runtime has none."""
         ids = self._by_pod.get(uid)
         if not ids:
             return None
@@ -74,9 +76,9 @@ class RuntimeCache:
         return PodRuntime(uid, first.namespace, first.name, sandboxes, containers)
 
     def apply(self, snapshot: Snapshot, asked_at: int = 0) -> bool:
-        """Take a snapshot; whether it says anything new.
+        """Store a snapshot unless it is stale, and return whether it changed anything.
 
-        `asked_at`: for the response to a call, the `version` from before that call.
+        For the response to a call, `asked_at` is the `version` from before that call.
         """
         sandbox_id = snapshot.sandbox.id
         if sandbox_id in self._removed:
@@ -95,7 +97,7 @@ class RuntimeCache:
         )
 
     def remove(self, sandbox_id: str) -> str | None:
-        """The runtime forgot a sandbox; returns the uid of its pod, if it was known."""
+        """Remove a sandbox that the runtime deleted, and return its pod's UID if it was known."""
         self._removed[sandbox_id] = None
         while len(self._removed) > REMEMBERED:
             del self._removed[next(iter(self._removed))]
@@ -110,9 +112,10 @@ class RuntimeCache:
         return snapshot.uid
 
     def replace(self, snapshots: Iterable[Snapshot], listed_at: int) -> set[str]:
-        """Take a whole list, begun at version `listed_at`; returns the uids of pods that changed.
+        """Apply a full list that began at version `listed_at`, and return the UIDs of changed pods.
 
-        A sandbox missing from it is gone, unless it was made after the list was begun.
+        A sandbox that is missing from the list is removed, unless it was created after the list
+        began.
         """
         changed: set[str] = set()
         listed: set[str] = set()

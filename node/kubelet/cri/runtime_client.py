@@ -1,6 +1,6 @@
-"""The container runtime behind its CRI socket: calls in the kubelet's own terms.
+"""The kubelet's CRI client, which wraps each call in the kubelet's own types.
 
-Nothing is decided here and nothing is tried again. Every failed call raises RuntimeCallError.
+It makes no decisions and no retries. Every failed call raises RuntimeCallError.
 """
 
 import asyncio
@@ -24,12 +24,13 @@ from podling.node.kubelet.cri.runtime_cache import Snapshot
 
 CRI_VERSION = "v1"
 MAX_MESSAGE = 32 * 1024 * 1024
-"""Bytes: two outputs of ExecSync at their limit."""
+"""The largest gRPC message in bytes; it fits both outputs of ExecSync at their limit."""
 SLOW_CALL = 120.0
 """Seconds for calls that create or remove something (upstream's runtimeRequestTimeout)."""
 PARALLEL = 8
-"""Calls of each costly kind at a time. Hundreds at once would run into their deadlines, and keep an
-agent that has its runtime in the same process from renewing its lease."""
+"""The most concurrent calls of each expensive kind. Hundreds at once would miss their deadlines,
+and keep a kubelet with an in-process runtime from renewing its Lease.
+"""
 STOP_MARGIN = 15.0
 """Seconds that stopping a container may take beyond its grace period."""
 
@@ -55,21 +56,21 @@ class RuntimeCallError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class RuntimeConditions:
-    """What the runtime says about itself."""
+    """The readiness, capabilities and handlers that the runtime reports."""
 
     ready: bool
     network_ready: bool
     message: str
-    """For people: why it is not ready."""
+    """The reason why the runtime is not ready."""
     capabilities: dict[str, Any]
-    """What this node can do for a pod; empty if the runtime does not say."""
+    """The capabilities that Podling's runtime reports; empty for other runtimes."""
     handlers: list[dict[str, Any]]
-    """As in a Node's `status.runtimeHandlers`."""
+    """The runtime's handlers, as in a Node's `status.runtimeHandlers`."""
 
 
 @dataclass(frozen=True, slots=True)
 class RuntimeEvent:
-    """Something happened to a sandbox or one of its containers."""
+    """A change to a sandbox or one of its containers."""
 
     snapshot: Snapshot
     sandbox_removed: bool
@@ -77,7 +78,7 @@ class RuntimeEvent:
 
 @dataclass(frozen=True, slots=True)
 class StreamsWanted:
-    """Which of a process's streams a client wants, and whether they are a terminal."""
+    """The standard streams that a client wants from a process, and whether they are a terminal."""
 
     stdin: bool
     stdout: bool
@@ -91,9 +92,9 @@ class RuntimeClient:
     def __init__(
         self, socket: str | grpc.aio.Channel, clock: WallClock, *, call_timeout: float = 10.0
     ) -> None:
-        """`socket`: a path, or a channel, which `close` closes.
+        """`socket` is a path, or a channel that `close` will close.
 
-        `call_timeout` is in seconds, for calls that do not wait for a pod.
+        `call_timeout` is in seconds, and applies to calls that do not wait for a pod.
         """
         self._clock = clock
         self._timeout = call_timeout
@@ -193,7 +194,7 @@ class RuntimeClient:
         return [item.id for item in answer.items]
 
     async def states(self) -> set[tuple[str, str, int]]:
-        """(id of the sandbox, own id, state) of every sandbox and container, in two calls."""
+        """Return (sandbox ID, own ID, state) for every sandbox and container, using two calls."""
         pods = self._runtime.ListPodSandbox(cri.ListPodSandboxRequest(), timeout=self._timeout)
         found: set[tuple[str, str, int]] = {
             (each.id, each.id, each.state)
@@ -218,7 +219,7 @@ class RuntimeClient:
             )
 
     async def image(self, image: cri.ImageSpec) -> cri.Image | None:
-        """An image that is present; None if it is not."""
+        """Return the status of an image, or None if the runtime does not have it."""
         request = cri.ImageStatusRequest(image=image)
         answer = await _checked(
             "ImageStatus", self._images.ImageStatus(request, timeout=self._timeout)
@@ -255,7 +256,7 @@ class RuntimeClient:
     async def create_container(
         self, sandbox_id: str, config: cri.ContainerConfig, sandbox: cri.PodSandboxConfig
     ) -> str:
-        """Returns the id of the new container, which does not run yet."""
+        """Create a container without starting it, and return its ID."""
         request = cri.CreateContainerRequest(
             pod_sandbox_id=sandbox_id, config=config, sandbox_config=sandbox
         )
@@ -277,7 +278,9 @@ class RuntimeClient:
         return (await _checked("ContainerStatus", call)).status.state == cri.CONTAINER_CREATED
 
     async def stop_container(self, container_id: str, grace: float) -> None:
-        """SIGTERM, and SIGKILL after `grace` seconds; returns when it has ended."""
+        """Stop a container with SIGTERM, then SIGKILL after `grace` seconds, and wait for its
+        end.
+        """
         request = cri.StopContainerRequest(container_id=container_id, timeout=math.ceil(grace))
         call = self._runtime.StopContainer(request, timeout=grace + STOP_MARGIN)
         await _checked("StopContainer", call)
@@ -288,7 +291,9 @@ class RuntimeClient:
         await _checked("UpdateContainerResources", call)
 
     async def update_sandbox(self, sandbox_id: str, linux: cri.LinuxContainerResources) -> None:
-        """Best effort, as CRI defines it."""
+        """Update a sandbox's resources, ignoring failures, since CRI defines this as best
+        effort.
+        """
         request = cri.UpdatePodSandboxResourcesRequest(pod_sandbox_id=sandbox_id, resources=linux)
         with contextlib.suppress(grpc.aio.AioRpcError):
             await self._runtime.UpdatePodSandboxResources(request, timeout=self._timeout)
@@ -317,7 +322,7 @@ class RuntimeClient:
     async def exec_url(
         self, container_id: str, command: Sequence[str], wanted: StreamsWanted
     ) -> str:
-        """Where a client can run a command in a container."""
+        """Return the streaming URL at which a client can run a command in a container."""
         request = cri.ExecRequest(
             container_id=container_id,
             cmd=command,
@@ -330,7 +335,7 @@ class RuntimeClient:
         return answer.url
 
     async def attach_url(self, container_id: str, wanted: StreamsWanted) -> str:
-        """Where a client can talk to a container's own process."""
+        """Return the streaming URL at which a client can attach to a container's main process."""
         request = cri.AttachRequest(
             container_id=container_id,
             tty=wanted.tty,
@@ -342,7 +347,7 @@ class RuntimeClient:
         return answer.url
 
     async def port_forward_url(self, sandbox_id: str, ports: Sequence[int]) -> str:
-        """Where a client can reach the ports of a pod."""
+        """Return the streaming URL at which a client can forward ports to a pod."""
         request = cri.PortForwardRequest(pod_sandbox_id=sandbox_id, port=ports)
         answer = await _checked(
             "PortForward", self._runtime.PortForward(request, timeout=self._timeout)
@@ -350,7 +355,7 @@ class RuntimeClient:
         return answer.url
 
     async def pod_stats(self, labels: dict[str, str]) -> list[cri.PodSandboxStats]:
-        """What the running pods with these labels have used so far."""
+        """Return the resource usage of the running pods with these labels."""
         pods = cri.ListPodSandboxStatsRequest(
             filter=cri.PodSandboxStatsFilter(label_selector=labels)
         )
@@ -367,7 +372,7 @@ class RuntimeClient:
         return cri_values.by_pod((await _checked("ListContainerStats", call)).stats)
 
     async def metrics(self) -> tuple[list[cri.MetricDescriptor], list[cri.PodSandboxMetrics]]:
-        """The runtime's own metrics, and what they mean."""
+        """Return the descriptors and values of the runtime's pod metrics."""
         stub, timeout = self._runtime, self._timeout
         names = stub.ListMetricDescriptors(cri.ListMetricDescriptorsRequest(), timeout=timeout)
         descriptors = list((await _checked("ListMetricDescriptors", names)).descriptors)
@@ -375,7 +380,10 @@ class RuntimeClient:
         return descriptors, list((await _checked("ListPodSandboxMetrics", values)).pod_metrics)
 
     async def events(self, connected: Callable[[], None]) -> AsyncGenerator[RuntimeEvent, None]:
-        """What happens after `connected` is called; RuntimeCallError when the runtime goes away."""
+        """Yield the runtime's events, calling `connected` once the stream is open.
+
+        Raises RuntimeCallError when the runtime goes away.
+        """
         stream = self._runtime.GetContainerEvents(cri.GetEventsRequest(), wait_for_ready=True)
         try:
             await stream.initial_metadata()

@@ -1,9 +1,9 @@
-"""Keeps the cache of runtime states current: events as they come, and lists as the safety net.
+"""Keeps the runtime cache current from CRI events, with full lists as a safety net.
 
-A list is taken after every (re)connection of the event stream, which closes the gap that it may
-have had, and once in a long while in case an event was lost. Nothing else polls the runtime
-periodically. (Kubernetes calls this the evented PLEG, KEP-3386.) A runtime without events, such as
-containerd 1.6 or CRI-O as installed, is polled instead (the generic PLEG).
+A list is taken after every connection of the event stream, to close any gap, and at long intervals
+in case an event was lost. Nothing else polls the runtime. (Kubernetes calls this the evented PLEG,
+KEP-3386.) A runtime without events, such as containerd 1.6 or CRI-O by default, is polled instead
+(the generic PLEG).
 """
 
 import asyncio
@@ -19,7 +19,7 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeCli
 log = logging.getLogger(__name__)
 
 POLL_INTERVAL = 1.0
-"""Seconds."""
+"""Seconds between polls of a runtime that sends no events."""
 
 
 class RuntimeEvents:
@@ -44,7 +44,7 @@ class RuntimeEvents:
         self._tasks = TaskSet("runtime-events")
 
     async def start(self) -> None:
-        """Follow; returns when the cache is complete for the first time."""
+        """Start following the runtime, and return once the cache is complete for the first time."""
         self._tasks.spawn(self._follow(), name="follow")
         self._tasks.spawn(self._relist_forever(), name="relist")
         await self._listed.wait()
@@ -53,7 +53,7 @@ class RuntimeEvents:
         await self._tasks.close()
 
     async def refresh(self, sandbox_id: str) -> None:
-        """Look at one sandbox now, after a call that changed it."""
+        """Reread one sandbox into the cache now, after a call that changed it."""
         began = self._cache.version
         snapshot = await self._client.snapshot(sandbox_id)
         if snapshot is None:
@@ -84,7 +84,7 @@ class RuntimeEvents:
             await self._poll()
 
     async def _poll(self) -> None:
-        """Look at the sandboxes in which a state changed, until the runtime fails."""
+        """Poll the runtime and refresh the sandboxes whose state changed, until a call fails."""
         known: set[tuple[str, str, int]] = set()
         try:
             while True:

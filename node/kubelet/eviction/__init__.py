@@ -1,5 +1,5 @@
-"""Evicting pods: when the machine runs short, and when a pod exceeds its local storage limits.
+"""Evicts pods under node pressure, and when they exceed their local storage limits.
 
-`thresholds` decides whether there is pressure, `victims` which pod goes; both are pure.
-`eviction_manager` observes and acts. Source: Kubernetes' page "Node-pressure Eviction".
+`planning.eviction_thresholds` detects pressure and `victims` picks the pod; both are pure.
+`eviction_manager` observes and acts. Source: the Kubernetes page "Node-pressure Eviction".
 """

@@ -1,4 +1,4 @@
-"""Observes the machine at intervals, and evicts.
+"""The eviction manager: checks the machine at intervals, and evicts pods.
 
 Without pressure a round reads a few files; it measures only pods that have a storage limit.
 """
@@ -24,11 +24,11 @@ from podling.node.kubelet.stats.stats_provider import StatsProvider
 log = logging.getLogger(__name__)
 
 TERMINATION_SECONDS = 30.0
-"""How long to wait for an evicted pod beyond its grace period."""
+"""Seconds to wait for an evicted pod to end, beyond its grace period."""
 
 
 class EvictionManager:
-    """One pod a round goes for pressure, so that the next round sees what that has freed."""
+    """Evicts at most one pod per round for pressure, so the next round sees what was freed."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class EvictionManager:
         return self._pressure.conditions
 
     async def run(self, changed: Callable[[], None]) -> None:
-        """Until cancelled; `changed` is called when `conditions` have."""
+        """Check and evict until canceled, calling `changed` whenever `conditions` change."""
         while True:
             try:
                 before, now = self.conditions, asyncio.get_running_loop().time()
@@ -79,7 +79,7 @@ class EvictionManager:
         }
 
     async def _enforce_limits(self) -> bool:
-        """Whether any pod was evicted."""
+        """Evict the pods that exceed their storage limits, and return whether there were any."""
         limited = {meta.uid(p): p for p in self._pods.active() if victims.has_storage_limit(p)}
         if not limited:
             return False
@@ -105,7 +105,7 @@ class EvictionManager:
                 return
 
     async def _remove_image(self) -> bool:
-        """Unused images go before pods do, unless their collection is switched off."""
+        """Remove an unused image before evicting pods, unless image collection is turned off."""
         return self._config.image_gc.high_threshold < 100 and await self._images.collect(1) > 0
 
     async def _evict(self, pod: Object, eviction: Eviction) -> None:

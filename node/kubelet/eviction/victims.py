@@ -1,4 +1,4 @@
-"""Which pods to evict, with upstream's messages. Pure. `stats` are the Summary's PodStats."""
+"""Chooses the pods to evict, with upstream's messages. Pure. `stats` are Summary PodStats."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -19,14 +19,15 @@ _USAGE: Mapping[str, tuple[str, str, int]] = {
     "inodes": (STORAGE, "inodesUsed", 200),
     "pids": ("process_stats", "process_count", 16),
 }
-"""By resource: where PodStats have it, and the least that is worth an eviction. On a workstation
-the shortage is often not the pods' doing, and evicting all of them would not relieve it."""
+"""For each resource, its place in PodStats and the least usage that is worth an eviction. On a
+workstation other programs often cause the shortage, and evicting all pods would not relieve it.
+"""
 
 
 def for_shortage(
     shortage: Shortage, pods: Iterable[Object], stats: Mapping[str, Object]
 ) -> tuple[Object, Eviction] | None:
-    """The pod to go first: by usage over its request, then priority, then that excess."""
+    """Return the pod to evict first, ranked by exceeding its request, priority, then the excess."""
     resource = shortage.resource
     part, field, least = _USAGE[resource]
 

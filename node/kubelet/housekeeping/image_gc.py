@@ -19,21 +19,23 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ImagePolicy:
-    """Percent of the disk at which collection begins and ends; times in seconds."""
+    """The disk usage, in percent, at which image collection starts and stops; times in seconds."""
 
     high_threshold: int = 85
     low_threshold: int = 80
     minimum_age: float = 120.0
-    """For which an image is kept after it was first seen or last used."""
+    """The time for which an image is kept after it was first seen or last used."""
     maximum_age: float = math.inf
-    """After which an unused image is removed, however empty the disk."""
+    """The time after which an unused image is removed, even if the disk is not full."""
     interval: float = 300.0
 
 
 def removals(
     policy: ImagePolicy, unused: Sequence[tuple[cri.Image, float]], excess: float
 ) -> list[cri.Image]:
-    """Which images to remove to free `excess` bytes; each comes with its seconds out of use."""
+    """Choose the images to remove to free `excess` bytes; `unused` pairs each with its idle
+    time.
+    """
     chosen = []
     for image, idle in sorted(unused, key=lambda entry: -entry[1]):
         if idle >= (policy.minimum_age if excess > 0 else policy.maximum_age):
@@ -43,7 +45,7 @@ def removals(
 
 
 class ImageCollector:
-    """Remembers when each image was last in use; a new kubelet takes all for just used."""
+    """The image garbage collector. After a kubelet restart, all images count as just used."""
 
     def __init__(self, policy: ImagePolicy, runtime: RuntimeClient, cache: RuntimeCache) -> None:
         self._policy = policy
@@ -53,7 +55,9 @@ class ImageCollector:
         self._directory = ""
 
     async def run(self, warn: Callable[[str, str], None]) -> None:
-        """Until cancelled; `warn` records an Event about the node, by reason and message."""
+        """Collect images until canceled. `warn` records a Node Event, given a reason and
+        message.
+        """
         while True:
             await asyncio.sleep(self._policy.interval)
             try:
@@ -70,7 +74,10 @@ class ImageCollector:
                 )
 
     async def collect(self, excess: float) -> int:
-        """Try to free this many bytes; returns how many were. Raises RuntimeCallError."""
+        """Remove unused images to free `excess` bytes, and return the bytes freed.
+
+        Raises RuntimeCallError.
+        """
         images = [image for image in await self._runtime.images() if not image.pinned]
         now = asyncio.get_running_loop().time()
         used = {
@@ -92,7 +99,9 @@ class ImageCollector:
         return sum(image.size for image in chosen)
 
     async def _excess(self) -> int:
-        """Bytes above the low threshold if the high one is passed, else 0."""
+        """Return the bytes above the low threshold if usage exceeds the high one, and 0
+        otherwise.
+        """
         self._directory = self._directory or await self._runtime.image_directory()
         total, _, free = shutil.disk_usage(self._directory)
         if (total - free) * 100 <= total * self._policy.high_threshold:

@@ -28,7 +28,7 @@ class LogPolicy:
 
 
 class LogRotation:
-    """For all containers of a node."""
+    """Rotates the logs of all running containers on a node."""
 
     def __init__(
         self, policy: LogPolicy, runtime: RuntimeClient, cache: RuntimeCache, clock: WallClock
@@ -39,7 +39,7 @@ class LogRotation:
         self._clock = clock
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Check and rotate the logs at intervals, until canceled."""
         while True:
             await asyncio.sleep(self._policy.interval)
             for container in self._cache.containers():

@@ -1,5 +1,5 @@
-"""Container logs: the lines of CRI's log files, read whole, from their end, or as they grow.
+"""Reads container logs from CRI log files: whole, from the end, or as they grow.
 
-`log_lines` knows the format and selects the requested lines (pure). Writing and rotating the
-files is the runtime's work.
+`log_lines` parses the format and selects the requested lines (pure). The runtime writes the files,
+and `housekeeping` rotates them.
 """

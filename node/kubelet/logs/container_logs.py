@@ -1,6 +1,6 @@
-"""Answers a request for logs: which container, which of its files, and why there is none.
+"""Serves log requests: finds the container and its log file, or explains why there is none.
 
-The texts of the refusals are upstream's, because people and tools know them.
+The error texts are upstream's, because people and tools know them.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ from podling.node.kubelet.planning.runtime_status import Container, ContainerSta
 
 
 class LogRequestError(Exception):
-    """There is no such log; `status` is the HTTP status to answer with."""
+    """A log request cannot be served; `status` is the HTTP status of the response."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -32,7 +32,7 @@ class LogFile:
 
     container: Container
     uid: str
-    """Of its pod."""
+    """The UID of the container's pod."""
 
 
 class ContainerLogs:
@@ -44,19 +44,19 @@ class ContainerLogs:
         cache: RuntimeCache,
         clock: WallClock,
     ) -> None:
-        """`pod`: the pod of this namespace and name, if it is on this node."""
+        """`pod` looks up a pod on this node by namespace and name."""
         self._pod = pod
         self._cache = cache
         self._clock = clock
         self._followers: dict[str, set[asyncio.Event]] = {}
 
     def runtime_changed(self, uid: str) -> None:
-        """The runtime has news of this pod: a followed log may have ended."""
+        """Wake the followers of this pod's logs, because a container may have ended."""
         for wake in self._followers.get(uid, ()):
             wake.set()
 
     def options(self, query: Mapping[str, str]) -> LogOptions:
-        """The query of a log request; LogRequestError if a value makes no sense."""
+        """Parse the query of a log request. Raises LogRequestError for an invalid value."""
         since = None
         try:
             if "sinceSeconds" in query:
@@ -120,7 +120,7 @@ class ContainerLogs:
 
 
 def _waits(pod: Object, container: str) -> str:
-    """Why the container waits, according to the last reported status; empty if it does not."""
+    """Return the reason why the container is waiting, by its last reported status, or ""."""
     for entry in pod_spec.container_statuses(pod):
         if entry["name"] == container:
             return str(entry.get("state", {}).get("waiting", {}).get("reason", ""))

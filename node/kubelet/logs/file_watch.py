@@ -55,7 +55,7 @@ class FileWatch:
 
 
 def _watch(directory: Path) -> int:
-    """A readable descriptor, or -1."""
+    """Return an inotify descriptor for the directory, or -1 if none is available."""
     try:
         descriptor: int = _libc.inotify_init1(IN_NONBLOCK | IN_CLOEXEC)
     except AttributeError:

@@ -1,11 +1,12 @@
-"""The logs of a node's pods as files, where log collectors look for them.
+"""The log files of a node's pods, in the places where log collectors look for them.
 
-    /var/log/pods/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log    one start of a container
-    /var/log/containers/POD_NAMESPACE_CONTAINER-ID.log       a link to each of these
+    /var/log/pods/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log    the log of one container start
+    /var/log/containers/POD_NAMESPACE_CONTAINER-ID.log       a symlink to each of these
 
-Several nodes may share a machine, so each keeps both folders below one of its own: that is where a
-hostPath to one of the paths above leads. Pods get both read-only, since the kubelet and the runtime
-would follow a link planted there. What pods write to /var/log itself goes to a third folder.
+Several nodes may share a machine, so each keeps both directories below its own log directory, and a
+hostPath to one of the paths above leads there. Pods get both read-only, since the kubelet and the
+runtime would follow a symlink planted there. Whatever pods write to /var/log itself goes to a third
+directory.
 """
 
 import os
@@ -19,7 +20,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 NAME_MAX: Final = 255
-"""Bytes of a file's name; a pod's alone may have 253."""
+"""The longest file name in bytes. A pod's name alone may have 253."""
 HOST: Final = "/var/log"
 PODS: Final = "pods"
 CONTAINERS: Final = "containers"
@@ -27,21 +28,23 @@ OTHER: Final = "other"
 
 
 def find(path: str, directory: Path) -> Path | None:
-    """Where `path` is on a node whose logs are in `directory`; None if it is not about them."""
+    """Map a host log path such as /var/log/pods into the node's `directory`; None for other
+    paths.
+    """
     below = posixpath.relpath(posixpath.normpath(path), HOST)
     is_kept = below == "." or below.split("/")[0] in (PODS, CONTAINERS)
     return directory / below if is_kept else None
 
 
 class LogDirectory:
-    """Makes and removes what is below `root`. Its calls block, for as long as small files take."""
+    """Creates and removes pod log directories and symlinks below `root`. Calls block briefly."""
 
     def __init__(self, root: Path) -> None:
         self._pods = root / PODS
         self._containers = root / CONTAINERS
 
     def of(self, pod: Object) -> Path:
-        """Where the pod's logs are; absolute if the root is."""
+        """Return the directory of a pod's logs, which is absolute if the root is."""
         start, end = f"{meta.namespace(pod)}_{meta.name(pod)}", f"_{meta.uid(pod)}"
         return self._pods / (start[: NAME_MAX - len(end)] + end)
 
@@ -51,7 +54,9 @@ class LogDirectory:
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
 
     def link(self, pod: Object, container: str, container_id: str, log_path: str) -> None:
-        """Show the log of a container that has been created, by `log_path` in the pod's folder."""
+        """Create the symlink in `containers` to a new container's log, `log_path` in the pod's
+        directory.
+        """
         stem = f"{meta.name(pod)}_{meta.namespace(pod)}_{container}-{container_id}"
         name = f"{stem[: NAME_MAX - 4]}.log"
         # Relative, so that it holds wherever a pod mounts the folder that has both.

@@ -1,6 +1,6 @@
-"""The lines of a container's log file, and which of them a request selects. Pure.
+"""Parses the lines of a CRI log file, and selects those that a request wants. Pure.
 
-CRI's format, one record a line; `P` marks a piece of a line that goes on, `F` its end:
+Each line is one record. `P` marks a partial line, and `F` the final part of one:
 
     2026-01-31T12:00:00.123456789Z stdout F hello
     2026-01-31T12:00:01.000000001Z stderr P a very long
@@ -24,11 +24,11 @@ class LogOptions:
     tail_lines: int | None = None
     limit_bytes: int | None = None
     since: float | None = None
-    """Seconds since the epoch; older lines are left out."""
+    """The Unix time before which lines are left out."""
 
 
 class LogFilter:
-    """Turns records into the output, piece by piece; knows when the limit is reached."""
+    """Converts log records into output text, applying the time, timestamp and size options."""
 
     def __init__(self, options: LogOptions) -> None:
         self._timestamps = options.timestamps
@@ -38,11 +38,13 @@ class LogFilter:
 
     @property
     def full(self) -> bool:
-        """`limitBytes` is reached."""
+        """Whether `limitBytes` has been reached."""
         return self._left is not None and self._left <= 0
 
     def text_of(self, record: bytes) -> bytes:
-        """The output for one record without its newline; empty if it is not selected."""
+        """Return the output for one record (given without its newline), or nothing if it is
+        filtered.
+        """
         stamp, tag, text = parse(record)
         if stamp < self._since:
             return b""
@@ -58,7 +60,7 @@ class LogFilter:
 
 
 def parse(record: bytes) -> tuple[bytes, bytes, bytes]:
-    """(timestamp, `P` or `F`, text); a record that is none counts as text without a time."""
+    """Split a record into (timestamp, `P` or `F`, text). A malformed one is text without a time."""
     parts = record.split(b" ", 3)
     if len(parts) == 4 and parts[1] in (b"stdout", b"stderr") and parts[2][:1] in (b"P", b"F"):
         return parts[0], parts[2][:1], parts[3]
@@ -68,15 +70,15 @@ def parse(record: bytes) -> tuple[bytes, bytes, bytes]:
 
 
 def split(data: bytes) -> tuple[list[bytes], bytes]:
-    """Whole records, and the beginning of one that is still being written."""
+    """Split data into complete records, and the beginning of one that is still being written."""
     *records, rest = data.split(b"\n")
     return records, rest
 
 
 def tail_index(records: Sequence[bytes], wanted: int) -> tuple[int, int]:
-    """Where the last `wanted` lines begin among whole `records`, and how many lines that are.
+    """Return the index of the record where the last `wanted` lines begin, and the line count.
 
-    A line may consist of several records; it is found by the one that ends it.
+    A line may consist of several records, so lines are counted by their final ones.
     """
     found = 0
     for index in range(len(records) - 1, -1, -1):
@@ -88,6 +90,6 @@ def tail_index(records: Sequence[bytes], wanted: int) -> tuple[int, int]:
 
 
 def _stamp(seconds: float) -> bytes:
-    """A moment as the log writes it: texts of this form sort by time."""
+    """Format a Unix time as a log timestamp, which can be compared as a string."""
     moment = datetime.fromtimestamp(seconds, UTC)
     return f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond:06d}000Z".encode()

@@ -1,11 +1,11 @@
 """Reads a container's log file: all of it, its end, or as it grows.
 
-What is not followed ends where the file ended when it was asked for: a container that writes as
-fast as its log is read would else keep the reader for ever.
+Without `follow`, reading stops where the file ended at the time of the request. Otherwise a
+container that writes as fast as its log is read would keep the reader busy forever.
 
-A followed log wakes up when the file is written (see file_watch) or when the container's state
-changes; it ends when the container has ended and everything was read. A rotated file is followed
-into its successor.
+With `follow`, the reader wakes when the file is written (see `file_watch`) or the container's state
+changes, and stops once the container has ended and everything is read. It continues into the new
+file after a rotation.
 """
 
 import asyncio
@@ -19,16 +19,16 @@ from podling.node.kubelet.logs.file_watch import FileWatch
 from podling.node.kubelet.logs.log_lines import LogFilter, LogOptions
 
 BLOCK = 64 * 1024
-"""Bytes that are read, and given on, in one go."""
+"""The number of bytes that are read and passed on at a time."""
 
 
 async def read(
     path: Path, options: LogOptions, ended: Callable[[], bool], wake: asyncio.Event
 ) -> AsyncGenerator[bytes, None]:
-    """The requested text, in pieces.
+    """Yield the requested part of a log, in pieces.
 
-    `wake` is set by the caller whenever `ended` may have changed. A file that is not there is
-    empty, unless it comes while it is followed.
+    The caller sets `wake` whenever `ended` may have changed. A missing file counts as empty, unless
+    it appears while it is followed.
     """
     watch = FileWatch(path.parent, wake.set) if options.follow else None
     cursor = _Cursor(path, options)
@@ -51,7 +51,7 @@ async def read(
 
 
 class _Cursor:
-    """Where one reader is in the log."""
+    """One reader's position in a log file."""
 
     def __init__(self, path: Path, options: LogOptions) -> None:
         self._path = path
@@ -64,10 +64,12 @@ class _Cursor:
             start = tail_offset(self._file, options.tail_lines, end)
             self._file.seek(start)
         self._left = None if options.follow else end - start
-        """Bytes that are still to be read; None: as many as come."""
+        """The bytes left to read; None when following the log."""
 
     def read(self) -> bytes | None:
-        """The output for the next block, possibly none of it; None if there is no more by now."""
+        """Return the output for the next block, which may be empty, or None if no data is left
+        now.
+        """
         if self.filter.full or self._left == 0:
             return None
         if self._file is None:
@@ -86,7 +88,7 @@ class _Cursor:
             self._file.close()
 
     def _rotated(self) -> bool:
-        """Whether there is a new file in the place of the one that was read to its end."""
+        """Switch to the new log file if the current one was rotated, and return whether it was."""
         if self._file is None:
             return False
         try:
@@ -101,7 +103,7 @@ class _Cursor:
 
 
 def tail_offset(file: BinaryIO, lines: int, size: int) -> int:
-    """Where the last `lines` lines of the first `size` bytes begin, in bytes.
+    """Return the offset at which the last `lines` lines of the first `size` bytes begin.
 
     Reads only as much as is needed.
     """

@@ -1,9 +1,9 @@
-"""What a container says of its own end: the file at its `terminationMessagePath`.
+"""Termination messages: the file that a container writes at its `terminationMessagePath`.
 
-    ROOT/pods/UID/containers/NAME/ATTEMPT     seen there by the container, read when it has ended
+    ROOT/pods/UID/containers/NAME/ATTEMPT     mounted there, and read when the container ends
 
-Without one, a container that failed gets the end of its log as its message, if its policy says so.
-(Kubernetes documentation, "Determine the Reason for Pod Failure", which also has the limits.)
+If a failed container leaves no message, the end of its log is used, if its policy says so. Source,
+also of the limits: Kubernetes documentation, "Determine the Reason for Pod Failure".
 """
 
 import os
@@ -20,21 +20,21 @@ from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
 
 FILE_LIMIT: Final = 4096
-"""Bytes of a message."""
+"""The longest termination message of one container, in bytes."""
 POD_LIMIT: Final = 12 * 1024
-"""Bytes of the messages of all containers of a pod."""
+"""The limit on the termination messages of all containers in a pod, in bytes."""
 LOG_LIMIT: Final = 2048
 LOG_LINES: Final = 80
 
 
 class TerminationMessages:
-    """The files below `root`. Its calls block, for as long as small files take."""
+    """Creates and reads the termination message files below `root`. Calls block briefly."""
 
     def __init__(self, root: Path) -> None:
         self._root = root / "pods"
 
     def mount(self, pod: Object, spec: Object, attempt: int) -> list[cri.Mount]:
-        """Make the file of a container that is about to be created. Raises OSError."""
+        """Create the message file of a new container, and return its mount. Raises OSError."""
         target = spec.get("terminationMessagePath")
         if not target:
             return []
@@ -45,7 +45,7 @@ class TerminationMessages:
         return [cri.Mount(container_path=target, host_path=str(path))]
 
     def add_to(self, pod: Object, runtime: PodRuntime) -> PodRuntime:
-        """`runtime`, where the containers that have ended say why."""
+        """Return `runtime` with termination messages added to the containers that have ended."""
         containers = tuple(
             replace(each, message=self._read(pod, each))
             if each.ended and not each.message

@@ -1,6 +1,6 @@
-"""What is to be done for a pod, and the status that is reported: pure.
+"""Decides what to do for a pod, and which status to report. Pure.
 
-A `pod_view.PodView` holds everything known at one moment; `pod_plan` and `pod_status` are made from
-it. May live here: decisions about pods, and the plain values they are made of. Must not: a clock,
-a call, a file; the drivers in `pods` do what is decided here.
+A `pod_view.PodView` holds everything that is known at one moment, and `pod_plan` and `pod_status`
+are computed from it. Nothing here uses a clock, a call or a file; the workers in `pods` carry out
+the decisions.
 """

@@ -1,8 +1,8 @@
-"""Whether this node takes a pod that was given to it. Pure.
+"""Kubelet admission: decides whether this node accepts a pod that is bound to it. Pure.
 
-The scheduler has looked at all this, but a pod that names its node itself never met it, and the
-node may have changed since. Reasons and texts are the upstream kubelet's (`pkg/kubelet/lifecycle`,
-predicate.go), because people search for them; of several, the first is reported:
+The scheduler makes the same checks, but a pod with `nodeName` bypasses it, and the node may have
+changed since. Reasons and texts are the upstream kubelet's (`pkg/kubelet/lifecycle`, predicate.go),
+because people search for them. The first failing check is reported, in this order:
 
     resources, node selector and affinity, node name, host ports, taints with the effect NoExecute
 """
@@ -34,23 +34,23 @@ HostPort = tuple[str, str, int]
 
 @dataclass(frozen=True, slots=True)
 class Rejection:
-    """Why a pod is not taken: `status.reason`, and a text for people."""
+    """The `status.reason` and message with which the kubelet rejects a pod."""
 
     reason: str
     message: str
 
 
 class Reservations:
-    """What the admitted pods hold of their node."""
+    """The resources and host ports that the admitted pods hold on their node."""
 
     def __init__(self) -> None:
         self.total: Counter[str] = Counter()
         self.requests: dict[str, Counter[str]] = {}
         self.ports: dict[str, list[HostPort]] = {}
-        """By uid, as `requests`."""
+        """The host ports of each pod, by UID."""
 
     def add(self, pod: Object) -> None:
-        """In place of what it held before."""
+        """Reserve a pod's requests and host ports, replacing its previous reservation."""
         uid = meta.uid(pod)
         self.remove(uid)
         self.requests[uid], self.ports[uid] = _requests(pod), list(_host_ports(pod))
@@ -62,7 +62,7 @@ class Reservations:
 
 
 def check(pod: Object, node: Object, others: Reservations) -> Rejection | None:
-    """None if `pod` may run on `node` beside `others`, which were admitted before."""
+    """Return why `pod` cannot run on `node` beside the admitted pods in `others`, or None."""
     system = (pod["spec"].get("os") or {}).get("name") or "linux"
     if system != "linux":
         text = "Failed to admit pod as the OS field doesn't match node OS"
@@ -84,7 +84,7 @@ def check(pod: Object, node: Object, others: Reservations) -> Rejection | None:
 
 
 def check_resize(pod: Object, node: Object, reserved: Reservations) -> Rejection | None:
-    """None if a pod that has a reservation may have what its spec requests now."""
+    """Return why an admitted pod cannot get the resources that it now requests, or None."""
     others = reserved.total - reserved.requests[meta.uid(pod)]
     if never := _lacking_resource(pod, node, Counter()):
         text = never.message.replace("resource:", "capacity:").replace(" used: 0,", "")
@@ -94,7 +94,7 @@ def check_resize(pod: Object, node: Object, reserved: Reservations) -> Rejection
 
 
 def is_critical(pod: Object) -> bool:
-    """Whether node pressure must neither keep it out nor evict it."""
+    """Return whether a pod is critical, so that node pressure neither rejects nor evicts it."""
     return static_pod.is_static(pod) or (pod["spec"].get("priority") or 0) >= CRITICAL_PRIORITY
 
 
@@ -127,7 +127,7 @@ def _lacking_resource(pod: Object, node: Object, used: Counter[str]) -> Rejectio
 
 
 def _requests(pod: Object) -> Counter[str]:
-    """The most that the pod needs at any time: sidecars run on, other init containers do not."""
+    """Return a pod's peak requests; sidecars keep running, while other init containers do not."""
     sidecars: Counter[str] = Counter()
     peak: Counter[str] = Counter()
     for spec in pod_spec.init_containers(pod):
@@ -140,7 +140,7 @@ def _requests(pod: Object) -> Counter[str]:
 
 
 def _requests_of(spec: Object) -> Counter[str]:
-    """A missing request defaults to the limit."""
+    """Return a container's requests; a missing request defaults to the limit."""
     resources = spec.get("resources") or {}
     return _amounts({**(resources.get("limits") or {}), **(resources.get("requests") or {})})
 
@@ -150,7 +150,7 @@ def _amounts(resources: Mapping[str, str] | None) -> Counter[str]:
 
 
 def _amount(name: str, text: str) -> int:
-    """CPU in thousandths of a core, as it is reported; everything else in whole units."""
+    """Parse a quantity: CPU into millicores, and everything else into whole units."""
     amount = quantity.parse(text)
     return amount.milli_value() if name == "cpu" else amount.value()
 

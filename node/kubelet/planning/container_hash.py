@@ -1,8 +1,8 @@
-"""A hash over what may change in a running container's spec. Pure.
+"""A hash of the mutable part of a container's spec. Pure.
 
-It is kept in the runtime beside the container; when it differs from the spec's, the container is
-replaced. Of a bound pod only images may change, so names and images are all it covers, and a newer
-kubelet finds the containers of an older one unchanged.
+It is stored in the runtime with the container, which is replaced when its spec's hash differs. Only
+images can change in a bound pod, so the hash covers only name and image, and a newer kubelet sees
+the containers of an older one as unchanged.
 """
 
 import zlib
@@ -11,7 +11,7 @@ from podling.kube.objects.meta import Object
 
 
 def spec_hash(spec: Object) -> str:
-    """Eight hexadecimal digits for one container of a pod's spec."""
+    """Return the hash of a container's name and image, as eight hexadecimal digits."""
     text = f"{spec['name']}\0{spec.get('image') or ''}"
     return f"{zlib.crc32(text.encode()):08x}"
 

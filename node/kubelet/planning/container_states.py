@@ -30,7 +30,7 @@ def statuses(view: PodView, plan: PodPlan, runtime_name: str) -> dict[str, list[
 
 
 class _Maker:
-    """What all statuses of one pod are made from."""
+    """Builds the container statuses of one pod from its view and plan."""
 
     def __init__(self, view: PodView, plan: PodPlan, runtime_name: str) -> None:
         self._view = view
@@ -78,9 +78,9 @@ class _Maker:
         return _waiting(waiting or self._default(init=init)), self._last(current, recorded)
 
     def _was_cut_short(self, ended: Container) -> bool:
-        """Whether it runs again only because the kubelet stopped it.
+        """Return whether a container will restart only because the kubelet stopped it.
 
-        The API would take a terminated state for final, and refuse every later one.
+        The API would treat its terminated state as final, and reject every later state.
         """
         view = self._view
         spec = pod_spec.container(view.pod, ended.name)
@@ -150,7 +150,7 @@ class _Maker:
 
 
 def _applied(spec: Object, current: Container) -> Object:
-    """The fields `volumeMounts` and `stopSignal`, if the spec has them."""
+    """Return the status fields `volumeMounts` and `stopSignal`, if the spec has them."""
     mounts = []
     for entry in spec.get("volumeMounts") or ():
         mount = {"name": entry["name"], "mountPath": entry["mountPath"]}
@@ -171,7 +171,7 @@ def _waiting(waiting: Waiting) -> Object:
 
 
 def _end_of(recorded: Object) -> Object:
-    """How a container ended of which only the API knows."""
+    """Return the terminated state of a container that the API knows but the runtime has lost."""
     terminated = recorded.get("state", {}).get("terminated")
     if terminated:
         return {"terminated": terminated}

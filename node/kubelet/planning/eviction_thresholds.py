@@ -20,7 +20,9 @@ DEFAULT_HARD: Mapping[str, str] = {
     "nodefs.inodesFree": "2000",
     "pid.available": "1%",
 }
-"""Upstream wants a tenth of the disk free, which many a workstation has not, with tens of GB."""
+"""The default hard thresholds. Upstream's 10% of the disk would evict on many workstations that
+still have tens of GB free.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +38,7 @@ class EvictionPolicy:
     minimum_reclaim: Mapping[str, str] = field(default_factory=dict)
     max_pod_grace_period: int = 0
     pressure_transition_period: float = 30.0
-    """For which a condition outlasts its cause; upstream has five minutes."""
+    """Seconds that a pressure condition outlasts its cause; upstream uses five minutes."""
     interval: float = 10.0
 
     def __post_init__(self) -> None:
@@ -52,22 +54,22 @@ class EvictionPolicy:
 class Observation(NamedTuple):
     available: int
     capacity: int
-    """0 where there is no limit, as with the inodes of btrfs."""
+    """The total amount; 0 if there is no limit, as with the inodes of btrfs."""
 
 
 @dataclass(frozen=True, slots=True)
 class Shortage:
-    """A threshold that calls for an eviction."""
+    """An eviction threshold that has been crossed, with the amount still available."""
 
     resource: str
     threshold: str
     available: int
     grace: int
-    """Seconds for the evicted pod."""
+    """The grace period of the evicted pod, in seconds."""
 
 
 class Pressure:
-    """Remembers since when each threshold has been met."""
+    """Tracks how long each eviction threshold has been met, and the resulting node conditions."""
 
     def __init__(self, policy: EvictionPolicy) -> None:
         self._policy = policy
@@ -76,7 +78,9 @@ class Pressure:
         self.conditions: frozenset[str] = frozenset()
 
     def observe(self, observed: Mapping[str, Observation], now: float) -> list[Shortage]:
-        """Update `conditions`; returns what calls for an eviction now, the most urgent first."""
+        """Update `conditions`, and return the shortages that need an eviction, most urgent
+        first.
+        """
         policy, shortages = self._policy, []
         for signal, (condition, resource) in SIGNALS.items():
             for soft, text in ((False, policy.hard.get(signal)), (True, policy.soft.get(signal))):

@@ -1,28 +1,28 @@
-"""What to do next for one pod. Pure: look at everything known, return the actions.
+"""Plans the next actions for one pod from everything that is known about it. Pure.
 
-The order of a pod's life, each step taken when the one before is seen to be done:
+Each step is taken once the previous one is seen to be done:
 
-1. A pod that must stop: its containers are killed (main containers first, then sidecars in reverse
-   order), then its sandbox is stopped. Nothing else happens to it. On a halted node the
-   containers are killed in the same way, but the pod is not finished by that.
-2. No ready sandbox: kill what runs in the old one, then make a new one.
-3. Init containers, one at a time, in order. A sidecar counts as done once it has started.
-4. Main containers, all of them; those that ended again, as the restart policy and the crash-loop
-   delay allow. Containers that fail their liveness or startup probe, or whose image was changed,
-   are killed; the next plan finds them ended and starts them again.
+1. If the pod must stop, kill its containers (main containers first, then sidecars in reverse
+   order), then stop its sandbox. On a halted node the containers are killed in the same way,
+   but that does not finish the pod.
+2. Without a ready sandbox, kill what runs in the old one, then create a new one.
+3. Run the init containers one at a time, in order. A sidecar is done once it has started.
+4. Start all main containers, and restart those that ended, as the restart policy and crash-loop
+   delay allow. Kill those that fail their liveness or startup probe, or whose image changed;
+   the next plan finds them ended and starts them again.
 
-Ephemeral containers start as soon as there is a sandbox, once. An exit that matches a rule
-RestartAllContainers kills the other containers and leads back to step 3, in the same sandbox.
+Ephemeral containers start once, as soon as there is a sandbox. An exit that matches a
+RestartAllContainers rule kills the other containers and returns to step 3, in the same sandbox.
 
-Worked example, restartPolicy Always, one container `app`:
+Example with restartPolicy Always and one container `app`:
 
     no sandbox                          create_sandbox=0
     sandbox ready, no container         start=(app attempt 0)
     app running                         nothing
-    app exited 1, nothing against it    start=(app attempt 1)
+    app exited 1, no back-off yet       start=(app attempt 1)
     app exited again 3 s ago            waiting={app: CrashLoopBackOff}, wake_after=7.0
 
-After Kubernetes' kubelet (`computePodActions`) in idea, not in text.
+The idea, but not the code, follows `computePodActions` in the Kubernetes kubelet.
 """
 
 from collections import Counter
@@ -35,7 +35,7 @@ from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.runtime_status import Container, Sandbox
 
 LOST_EXIT_CODE = 137
-"""The status of a container that the runtime lost: its exit code is unknown."""
+"""The exit code that is reported for a container which the runtime has lost."""
 RESTARTING_ALL = Waiting(
     "RestartingAllContainers", "The container is removed because RestartAllContainers in place"
 )
@@ -43,47 +43,47 @@ RESTARTING_ALL = Waiting(
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """Create and start a container."""
+    """The planned action of creating and starting a container."""
 
     name: str
     attempt: int
     replaces: str = ""
     """Id of a container that was created but never started, to be removed first."""
     restart: bool = False
-    """It ran before: counts for the crash loop."""
+    """Whether the container ran before, so that this start counts toward its crash-loop delay."""
 
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """Stop a running container: preStop hook, SIGTERM, grace period, SIGKILL."""
+    """The planned action of stopping a container: preStop hook, SIGTERM, grace period, SIGKILL."""
 
     container_id: str
     name: str
     grace: int
-    """Seconds; 0: at once, without the hook."""
+    """The grace period in seconds; 0 kills at once, without the hook."""
     message: str
-    """For the Killing event."""
+    """The message of the Killing Event."""
     after: tuple[str, ...] = ()
     """Ids of containers that end before this one gets SIGTERM, if they do within `grace`."""
     restart: bool = False
-    """It is started again whatever its exit code: a program may exit with 0 on SIGTERM."""
+    """Whether to restart the container whatever its exit code, which may be 0 after SIGTERM."""
 
 
 @dataclass(slots=True)
 class PodPlan:
-    """The actions, and what else the look brought to light."""
+    """The next actions for a pod, and the reasons why its containers wait."""
 
     create_sandbox: int | None = None
-    """Attempt number of the sandbox to make; containers are planned when it is there."""
+    """The attempt number of a sandbox to create; containers are planned once it exists."""
     sandbox_changed: bool = False
-    """The sandbox replaces one that was lost (deserves an event)."""
+    """Whether the new sandbox replaces a lost one, which is reported in an Event."""
     start: list[Start] = field(default_factory=list)
-    """In this order, one after the other."""
+    """The containers to start, one after the other in this order."""
     kill: list[Kill] = field(default_factory=list)
-    """All are done concurrently."""
+    """The containers to kill, all concurrently."""
     stop_sandboxes: list[str] = field(default_factory=list)
     remove: list[str] = field(default_factory=list)
-    """Ids of containers so old that no request can refer to them."""
+    """The IDs of old, ended containers to remove, whose logs can no longer be requested."""
     remove_sandboxes: list[str] = field(default_factory=list)
     """Ids of replaced sandboxes that have no containers left."""
     waiting: dict[str, Waiting] = field(default_factory=dict)
@@ -91,7 +91,7 @@ class PodPlan:
     wake_after: float | None = None
     """Seconds after which to plan again although nothing changed."""
     finished: bool = False
-    """Nothing of the pod runs and nothing ever will."""
+    """Whether nothing of the pod runs, and nothing ever will."""
 
     def wake(self, seconds: float) -> None:
         seconds = max(seconds, 0.0)
@@ -143,7 +143,7 @@ def _ended_for_good(view: PodView, spec: Object) -> bool:
 
 
 def _exit_code(view: PodView, name: str) -> int | None:
-    """How the newest container of this name ended; None if there is none or it has not ended."""
+    """Return the exit code of the newest container of this name, or None if it has not ended."""
     container = view.runtime.newest(name)
     if container is not None:
         return container.exit_code if container.ended and not view.superseded(container) else None
@@ -203,7 +203,7 @@ def _kill_in_other_sandboxes(view: PodView, sandbox: Sandbox, result: PodPlan) -
 
 
 def _restarting_all(view: PodView, now: float, result: PodPlan) -> bool:
-    """Plan what precedes a restart of all containers; whether none may start yet."""
+    """Plan the kills for a RestartAllContainers rule, and return whether starts must still wait."""
     trigger = view.restart_trigger
     if trigger is None:
         return False
@@ -220,9 +220,9 @@ def _restarting_all(view: PodView, now: float, result: PodPlan) -> bool:
 
 
 def _init(view: PodView, sandbox: Sandbox, now: float, result: PodPlan) -> bool:
-    """Plan the init containers; whether the main containers may run.
+    """Plan the init containers, and return whether the main containers may run.
 
-    They run again in every new sandbox, but not beside main containers that run in this one.
+    Init containers run again in every new sandbox, but not once main containers have started in it.
     """
     main_begun = any(
         container.sandbox_id == sandbox.id and not view.superseded(container)
@@ -320,7 +320,7 @@ def _backs_off(view: PodView, current: Container, now: float, result: PodPlan) -
 
 
 def _duration(seconds: float) -> str:
-    """As Go prints it: `40s`, `5m0s`."""
+    """Format a duration as Go does, such as `40s` or `5m0s`."""
     minutes, rest = divmod(seconds, 60)
     return f"{minutes:g}m{rest:g}s" if minutes else f"{rest:g}s"
 
@@ -337,7 +337,9 @@ def _held(view: PodView, name: str, now: float, result: PodPlan) -> bool:
 
 
 def _leftovers(view: PodView) -> list[str]:
-    """Ended containers but the newest two of each name: the current one and its `lastState`."""
+    """Return the ended containers to remove: all but the current one and `lastState` of each
+    name.
+    """
     seen: Counter[str] = Counter()
     old, kept = [], (view.restart_trigger, view.first_restarted)
     for container in view.runtime.containers:

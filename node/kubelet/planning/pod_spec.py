@@ -1,4 +1,4 @@
-"""Reading a pod's spec: its containers in order, and the values that decide. Pure."""
+"""Helpers that read containers, policies and volumes from a pod's spec. Pure."""
 
 from collections.abc import Iterable, Iterator
 
@@ -6,19 +6,18 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import restart_policy
 
-"""The terminal phases of a pod."""
 API_ACCESS = "kube-api-access-"
-"""Begins the name of the volume with the pod's token, which the API server adds."""
+"""The name prefix of the service account token volume that admission adds to a pod."""
 SHORTEST_GRACE = 1
-"""Seconds: even a pod deleted by force gets this long, so that its processes get SIGTERM."""
+"""The shortest grace period in seconds, so that even a force-deleted pod gets SIGTERM."""
 FORCED_GRACE = 2
-"""Seconds, at most, for the containers of a pod that is no longer in the API."""
+"""The longest grace period, in seconds, for a pod that is no longer in the API."""
 STATUSES = {
     "initContainers": "initContainerStatuses",
     "containers": "containerStatuses",
     "ephemeralContainers": "ephemeralContainerStatuses",
 }
-"""The lists of containers in a spec, each with its list in the status."""
+"""The status field for each list of containers in a pod's spec."""
 
 
 def containers(pod: Object) -> list[Object]:
@@ -37,7 +36,7 @@ def ephemeral_containers(pod: Object) -> list[Object]:
 
 
 def all_containers(pod: Object) -> Iterator[Object]:
-    """Init containers first, in the order in which they start; no ephemeral ones."""
+    """Yield the init containers, then the main containers, but no ephemeral ones."""
     yield from init_containers(pod)
     yield from containers(pod)
 
@@ -48,7 +47,7 @@ def container(pod: Object, name: str) -> Object | None:
 
 
 def field_path(pod: Object, name: str) -> str:
-    """How an Event names a container, such as `spec.initContainers{setup}`; empty if unknown."""
+    """Return an Event's field path for a container, such as `spec.initContainers{setup}`, or ""."""
     for field in STATUSES:
         if any(spec["name"] == name for spec in pod["spec"].get(field) or ()):
             return f"spec.{field}{{{name}}}"
@@ -56,7 +55,7 @@ def field_path(pod: Object, name: str) -> str:
 
 
 def container_statuses(pod: Object) -> Iterator[Object]:
-    """Of all its containers, as last reported."""
+    """Yield the last reported statuses of all of a pod's containers."""
     status = pod.get("status", {})
     for field in STATUSES.values():
         yield from status.get(field) or ()
@@ -121,7 +120,7 @@ def with_used_volumes(pod: Object) -> Object:
 
 
 def volume_names(specs: Iterable[Object]) -> set[str]:
-    """Of the volumes that these containers use."""
+    """Return the names of the volumes that these containers use."""
     return {
         entry["name"]
         for spec in specs

@@ -1,13 +1,13 @@
-"""A pod's status as the kubelet sees it. Pure.
+"""Computes a pod's status as the kubelet sees it. Pure.
 
-Phase, from the states of the containers (Kubernetes documentation, "Pod Lifecycle"):
+The phase follows from the container states (Kubernetes documentation, "Pod Lifecycle"):
 
     Pending    an init container has not succeeded yet, or a main container has never run
-    Running    all main containers ran; at least one runs, or will be started again
-    Succeeded  all main containers ended with 0 and none is started again
-    Failed     all main containers ended, one of them otherwise, or the pod was stopped
+    Running    all main containers ran; at least one runs, or will be restarted
+    Succeeded  all main containers exited with 0, and none is restarted
+    Failed     all main containers ended and one failed, or the pod was stopped
 
-Only what the kubelet owns is in the result: `qosClass` and other parties' conditions are not.
+The result has only the kubelet's own fields, so not `qosClass` or other writers' conditions.
 """
 
 from collections.abc import Iterator, Sequence
@@ -38,7 +38,7 @@ def compute(
     runtime_name: str,
     now: float,
 ) -> Object:
-    """The status to report; `previous` is the last one reported (or the API's), for its times."""
+    """Return the status to report. `previous` is the last known one, whose timestamps are kept."""
     if view.rejection is not None:
         return _rejected(view.rejection, previous, now) | _observed(view.pod)
     if previous.get("phase") in pod_state.FINISHED and not previous.get("containerStatuses"):
@@ -70,7 +70,7 @@ def _observed(pod: Object) -> Object:
 
 
 def _rejected(rejection: Rejection, previous: Object, now: float) -> Object:
-    """Of its containers there is nothing to say."""
+    """Return the Failed status of a rejected pod, which has no container statuses."""
     return {
         "phase": "Failed",
         "reason": rejection.reason,
@@ -93,7 +93,7 @@ def sandbox_ips(pod: Object, runtime: PodRuntime, host_ips: Sequence[str]) -> tu
 
 
 def _kept_ips(view: PodView, previous: Object) -> tuple[str, ...]:
-    """A pod that ended keeps showing the address it had."""
+    """Return the previously reported pod IPs, which a pod keeps showing after it has ended."""
     if view.stop_reason is None and view.runtime.sandbox is None:
         return ()
     return tuple(entry["ip"] for entry in previous.get("podIPs") or [])

@@ -1,4 +1,4 @@
-"""Everything known about one pod at one moment: what plan and status are made from. Pure."""
+"""`PodView`: everything known about one pod at one moment, the input to plan and status. Pure."""
 
 import enum
 import math
@@ -16,12 +16,12 @@ from podling.node.kubelet.planning.runtime_status import Container, PodRuntime
 from podling.node.kubelet.planning.timeline import Timeline
 
 INTERRUPTED_EXIT_CODE = 143
-"""For its restart policy, a container that the node stopped has not succeeded."""
+"""The exit code that the restart policy sees if a container exits with 0 during a node halt."""
 
 
 @dataclass(frozen=True, slots=True)
 class Waiting:
-    """Why a container does not run: `state.waiting` of a container status."""
+    """The reason and message in `state.waiting` of a container status."""
 
     reason: str
     message: str = ""
@@ -29,51 +29,51 @@ class Waiting:
 
 @dataclass(frozen=True, slots=True)
 class Hold:
-    """A container (or the sandbox, under the empty name) that failed to start, until its retry."""
+    """The back-off of a container that failed to start; the empty name stands for the sandbox."""
 
     until: float
-    """By the monotonic clock."""
+    """The time of the next attempt, by the monotonic clock."""
     waiting: Waiting
 
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """What the probes of one running container say; without probes all is well."""
+    """The probe results of one running container. Without probes it is started and ready."""
 
     started: bool = True
     """The startup probe has succeeded, or there is none."""
     ready: bool = True
     failed: str = ""
-    """`liveness` or `startup`: the probe that condemned the container; empty: none."""
+    """The probe that failed, `liveness` or `startup`, so the container must be killed; or ""."""
 
 
 @dataclass(frozen=True, slots=True)
 class Eviction:
-    """Why the node terminates a pod that it had admitted: `status.reason` and `status.message`."""
+    """The `status.reason` and `status.message` with which the node terminates an admitted pod."""
 
     reason: str
     message: str
     grace: int | None = None
-    """Seconds that its containers get at most; None: the pod's own grace period."""
+    """The longest grace period in seconds; None uses the pod's own."""
     disruption: bool = True
-    """The pod is not at fault, so it gets the condition DisruptionTarget."""
+    """Whether the pod gets the condition DisruptionTarget, because it is not at fault."""
 
 
 @dataclass(frozen=True, slots=True)
 class Halt:
-    """The node stops all its containers, and keeps their pods for its next start."""
+    """A request to stop all containers of a node, but keep their pods for its next start."""
 
     grace: float = math.inf
-    """Seconds that a container gets at most; 0 kills it at once, without its preStop hook."""
+    """The longest grace period in seconds; 0 kills at once, without the preStop hook."""
 
 
 class StopReason(enum.Enum):
     """Why a pod is being stopped, whatever the state of its containers."""
 
     DELETED = "deleted"
-    """It is being deleted in the API, or is no longer there."""
+    """The pod is being deleted in the API, or is no longer there."""
     REJECTED = "rejected"
-    """This node does not take it."""
+    """The kubelet's admission rejected the pod."""
     EVICTED = "evicted"
     """This node is short of a resource, or shuts down."""
     DEADLINE = "deadline"
@@ -89,11 +89,11 @@ class PodView:
     pod: Object
     runtime: PodRuntime
     history: RestartHistory
-    """Read only here."""
+    """The crash-loop history of the containers, which planning only reads."""
     health: Mapping[str, Health] = field(default_factory=dict)
-    """By container id; containers that do not run have none."""
+    """The probe results of the running containers, by container ID."""
     holds: Mapping[str, Hold] = field(default_factory=dict)
-    """By container name."""
+    """The back-offs after failed starts, by container name."""
     killing: frozenset[str] = frozenset()
     """Ids of containers that are being stopped right now."""
     to_restart: frozenset[str] = frozenset()
@@ -103,10 +103,10 @@ class PodView:
     halt: Halt | None = None
     timeline: Timeline = field(default_factory=Timeline)
     gone: bool = False
-    """The API has no such pod (any more); `pod` is the last that was known."""
+    """Whether the pod is no longer in the API; `pod` is then its last known state."""
     deadline_passed: bool = False
     rejection: Rejection | None = None
-    """Why the node does not take the pod."""
+    """The reason why the kubelet's admission rejected the pod, if it did."""
     eviction: Eviction | None = None
     resize: ResizeState = field(default_factory=ResizeState)
 
@@ -124,7 +124,7 @@ class PodView:
 
     @property
     def grace_period(self) -> int:
-        """Seconds between SIGTERM and SIGKILL, as things stand."""
+        """The current grace period between SIGTERM and SIGKILL, in seconds."""
         limits = [pod_spec.grace_period(self.pod)]
         if self.gone and not static_pod.is_static(self.pod):
             limits.append(pod_spec.FORCED_GRACE)
@@ -142,7 +142,9 @@ class PodView:
 
     @cached_property
     def first_restarted(self) -> Container | None:
-        """The run of the first init container with which that restart began, once it has."""
+        """The run of the first init container that began the last restart of all containers, if
+        any.
+        """
         trigger, init = self.restart_trigger, pod_spec.init_containers(self.pod)
         if trigger is None or not init:
             return None
@@ -169,7 +171,9 @@ class PodView:
         return killed_for_it or pod_spec.restarts(self.pod, spec, exit_code)
 
     def superseded(self, container: Container) -> bool:
-        """Whether it counts no more: all containers were restarted since, or it for a resize."""
+        """Return whether a container is obsolete, after a restart of all containers or for a
+        resize.
+        """
         if container.id in self.resize.restarted and self.stop_reason is None:
             return container.ended
         trigger = self.restart_trigger
@@ -194,7 +198,7 @@ class PodView:
         return self.health.get(container.id, UNKNOWN_HEALTH)
 
     def recorded(self, name: str) -> Object | None:
-        """The container status that the API has, if it is of a container that ran or runs.
+        """Return a container's status from the API, if that shows it as having run.
 
         A runtime that holds no such container has lost it: the machine was switched off.
         """
@@ -225,4 +229,4 @@ class PodView:
 
 
 UNKNOWN_HEALTH = Health(started=False, ready=False)
-"""Of a container whose probes have not been set up yet."""
+"""The health of a container whose probes have not been set up yet."""

@@ -1,4 +1,4 @@
-"""Keeps the result of a container that the API has, when the runtime has forgotten it. Pure."""
+"""Restores a container's exit state from the API when the runtime has forgotten it. Pure."""
 
 from dataclasses import replace
 

@@ -27,12 +27,12 @@ Allocation = Mapping[str, Object]
 
 @dataclass(frozen=True, slots=True)
 class ResizeState:
-    """What the kubelet remembers of a pod's resize."""
+    """The kubelet's in-memory state of a pod's resize."""
 
     pending: Rejection | None = None
     """Why the desired resources are not allocated: `Deferred` or `Infeasible`."""
     error: str = ""
-    """Why the allocated ones could not be applied."""
+    """The error that kept the allocated resources from being applied."""
     restarted: frozenset[str] = frozenset()
     """Ids of containers stopped for their resizePolicy: they restart whatever their exit code."""
 
@@ -88,7 +88,9 @@ def needs_restart(pod: Object, spec: Object, current: Container) -> bool:
 
 
 def container_status(pod: Object, spec: Object, current: Container) -> Object:
-    """The fields `resources` and `allocatedResources`; `spec` has the allocation."""
+    """Return a container status's `resources` and `allocatedResources`; `spec` has the
+    allocation.
+    """
     allocated = spec.get("resources") or {}
     fields = {"allocatedResources": allocated[REQUESTS]} if allocated.get(REQUESTS) else {}
     if not allocated or not current.running or current.resources is None:

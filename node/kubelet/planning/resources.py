@@ -1,4 +1,4 @@
-"""What a container's requests and limits mean to the kernel. Pure.
+"""Converts a container's requests and limits into cgroup settings and OOM scores. Pure.
 
 Source: "Resource Management for Pods and Containers"; the OOM scores are those of "Node-pressure
 Eviction", section "Node out of memory behavior".
@@ -13,20 +13,20 @@ from podling.kube.objects.qos import qos_class
 from podling.kube.objects.quantity import Quantity
 
 CPU_PERIOD = 100_000
-"""Microseconds."""
+"""The CFS period in microseconds."""
 GUARANTEED_OOM_SCORE, BEST_EFFORT_OOM_SCORE = -997, 1000
 
 
 @dataclass(frozen=True, slots=True)
 class LinuxResources:
-    """The settings of a cgroup; a limit of 0 is none."""
+    """The resource settings of a cgroup; a limit of 0 means unlimited."""
 
     cpu_shares: int
     cpu_quota: int
-    """Microseconds in each CPU_PERIOD."""
+    """The CPU time allowed in each CPU_PERIOD, in microseconds."""
     memory_limit: int
     memory_request: int = field(default=0, compare=False)
-    """No setting: of a container that runs, the one it was started with."""
+    """The memory request, which is no cgroup setting; for a running container, its initial one."""
 
 
 def amount(owner: Object, kind: str, resource: str) -> Quantity:
@@ -35,7 +35,7 @@ def amount(owner: Object, kind: str, resource: str) -> Quantity:
 
 
 def of_container(pod: Object, spec: Object) -> LinuxResources:
-    """A container without a limit of its own has its pod's."""
+    """Return a container's cgroup settings. Without its own limit, it gets the pod-level one."""
     cpu, memory = (
         amount(spec, LIMITS, name) or amount(pod["spec"], LIMITS, name)
         for name in ("cpu", "memory")
@@ -49,7 +49,9 @@ def of_container(pod: Object, spec: Object) -> LinuxResources:
 
 
 def of_pod(pod: Object) -> LinuxResources:
-    """The weight of all its containers, and pod-level limits; theirs need no second enforcement."""
+    """Return a pod's cgroup settings: the CPU weight of all containers, and pod-level limits
+    only.
+    """
     spec = pod["spec"]
     return LinuxResources(
         _shares(pod_resources.of_pod(spec, REQUESTS).get("cpu") or quantity.parse("0")),
@@ -59,7 +61,7 @@ def of_pod(pod: Object) -> LinuxResources:
 
 
 def oom_score_adj(pod: Object, spec: Object, node_memory: int) -> int:
-    """The higher, the sooner the kernel kills the container when the machine is out of memory."""
+    """Return a container's `oom_score_adj`; the kernel kills those with higher scores first."""
     qos = qos_class(pod["spec"])
     if qos == "Guaranteed" or pod["spec"].get("priorityClassName") == "system-node-critical":
         return GUARANTEED_OOM_SCORE

@@ -1,10 +1,10 @@
-"""Whether and when a container that ended is started again. Pure.
+"""Decides whether and when a container that ended is restarted. Pure.
 
-The crash loop, with upstream's times (10 s, doubling to 5 minutes):
+The crash-loop back-off, with upstream's times (10 s, doubling to 5 minutes):
 
-    started, ended  -> restarted immediately (it has no back-off yet)
-    ended again     -> restarted 10 s after its end, then 20 s, 40 s, ... 300 s
-    ran for long    -> an end more than twice the cap after the last restart counts as the first
+    first exit      restart immediately
+    later exits     restart 10 s after the exit, then 20 s, 40 s, ... 300 s
+    after a long run (twice the cap since the last restart), an exit counts as the first
 
 Source: Kubernetes documentation, "Pod Lifecycle", sections "Restart policy" and "Container
 restarts".
@@ -31,7 +31,7 @@ def rule_action(spec: Object, exit_code: int) -> str:
 
 
 def should_restart(policy: str, exit_code: int) -> bool:
-    """Whether a container of a pod with restart policy `policy` that ended runs again."""
+    """Return whether a container that ended with `exit_code` restarts under this restart policy."""
     if policy == NEVER:
         return False
     return policy == ALWAYS or exit_code != 0
@@ -51,12 +51,12 @@ class _Entry:
     since: float
     """When the container was last restarted, by the monotonic clock."""
     attempt: int
-    """The attempt that was started then."""
+    """The attempt number of that last restart."""
 
 
 @dataclass(slots=True)
 class RestartHistory:
-    """What one pod's containers did so far, by container name; removed with the pod."""
+    """The crash-loop back-off of each container in one pod, by name."""
 
     delays: DelayRange
     _entries: dict[str, _Entry] = field(default_factory=dict)
@@ -70,7 +70,7 @@ class RestartHistory:
         return entry.delay
 
     def restarted(self, name: str, now: float, attempt: int = 0) -> None:
-        """Container `name` is being started again: its next delay is twice as long."""
+        """Record a restart of container `name`, which doubles its next delay."""
         entry = self._entries.get(name)
         if entry is None or self._forgiven(entry, now):
             self._entries[name] = _Entry(self.delays.initial, now, attempt)
@@ -79,7 +79,7 @@ class RestartHistory:
         entry.since, entry.attempt = now, attempt
 
     def forget(self, name: str) -> None:
-        """Container `name` begins again without a delay."""
+        """Reset the crash-loop delay of container `name`."""
         self._entries.pop(name, None)
 
     def _forgiven(self, entry: _Entry, now: float) -> bool:

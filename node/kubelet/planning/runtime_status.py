@@ -1,4 +1,4 @@
-"""What the container runtime holds for one pod, as plain values. Pure.
+"""The sandboxes and containers that the runtime has for one pod, as plain values. Pure.
 
 Times are seconds since the Unix epoch; 0 means that it has not happened.
 """
@@ -26,12 +26,12 @@ class Sandbox:
 
     id: str
     attempt: int
-    """How many sandboxes the pod had before this one."""
+    """The number of sandboxes that the pod had before this one."""
     ready: bool
     created_at: float = 0.0
     ips: tuple[str, ...] = ()
     handler: str = ""
-    """Its runtime handler: with Podling's runtime, its isolation level."""
+    """The sandbox's runtime handler; with Podling's runtime, that is its isolation level."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,26 +51,26 @@ class Container:
     image_ref: str = ""
     image_id: str = ""
     mounted_images: tuple[str, ...] = ()
-    """Ids of the images that it has as volumes."""
+    """The IDs of the images that the container mounts as volumes."""
     recursive_read_only: tuple[str, ...] = ()
-    """Paths of its mounts that are read-only with all mounts below them."""
+    """The paths of the container's mounts that are recursively read-only."""
     has_stop_signal: bool = False
-    """The runtime knows CRI's field for it; an older one ignores `lifecycle.stopSignal`."""
+    """Whether the runtime reports a stop signal; an older one ignores `lifecycle.stopSignal`."""
     reason: str = ""
     """The runtime's reason for its end: `Completed`, `Error`, `OOMKilled`."""
     message: str = ""
     spec_hash: str = ""
-    """Hash of what may change in a container's spec (see container_config.spec_hash)."""
+    """The hash of the mutable part of the container's spec (see `container_hash`)."""
     grace_period: int = 30
-    """Its pod's `terminationGracePeriodSeconds`."""
+    """The `terminationGracePeriodSeconds` of the container's pod."""
     stop_record: str = ""
-    """Its preStop hook and its place among the sidecars (see `stop_record`)."""
+    """The container's preStop hook and its position among the sidecars (see `stop_record`)."""
     log_path: str = ""
-    """Absolute path of its log."""
+    """The absolute path of the container's log file."""
     user: Object | None = field(default=None, hash=False)
-    """As in a container's status; None if the runtime does not say."""
+    """The `user` field of the container's status; None if the runtime does not report it."""
     resources: LinuxResources | None = None
-    """None: the runtime does not report them."""
+    """The container's actual resources; None if the runtime does not report them."""
 
     @property
     def running(self) -> bool:
@@ -89,9 +89,9 @@ class PodRuntime:
     namespace: str
     name: str
     sandboxes: tuple[Sandbox, ...] = ()
-    """Newest first."""
+    """The pod's sandboxes, newest first."""
     containers: tuple[Container, ...] = ()
-    """Newest first."""
+    """The pod's containers, newest first."""
 
     @property
     def sandbox(self) -> Sandbox | None:
@@ -112,7 +112,9 @@ class PodRuntime:
         return next(self.of(name), None)
 
     def previous(self, name: str) -> Container | None:
-        """The one before the newest: what `kubectl logs --previous` and `lastState` are about."""
+        """Return the second-newest container of a name, for `kubectl logs --previous` and
+        `lastState`.
+        """
         return next((c for index, c in enumerate(self.of(name)) if index == 1), None)
 
     def by_id(self, container_id: str) -> Container | None:
@@ -126,7 +128,7 @@ class PodRuntime:
 def order(
     sandboxes: list[Sandbox], containers: list[Container]
 ) -> tuple[tuple[Sandbox, ...], tuple[Container, ...]]:
-    """Sort both newest first, as `PodRuntime` wants them."""
+    """Sort sandboxes and containers newest first, as `PodRuntime` requires."""
     return (
         tuple(sorted(sandboxes, key=lambda s: (s.attempt, s.created_at), reverse=True)),
         tuple(sorted(containers, key=lambda c: (c.attempt, c.created_at), reverse=True)),

@@ -1,4 +1,4 @@
-"""What of one pod failed to start, and when it is tried again. Pure."""
+"""Tracks the failed starts of one pod, and when to retry them. Pure."""
 
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning import pod_spec
@@ -12,7 +12,7 @@ PULL_BACK_OFF = "ImagePullBackOff"
 
 
 class StartFailures:
-    """By container name; the empty name stands for the volumes and the sandbox."""
+    """The start back-offs of a pod by container name; "" stands for the volumes and sandbox."""
 
     def __init__(self, pull_delays: DelayRange) -> None:
         self._pull_delays = pull_delays
@@ -24,7 +24,7 @@ class StartFailures:
         self.holds.pop(name, None)
 
     def failed(self, pod: Object, name: str, waiting: Waiting, now: float) -> Waiting:
-        """Hold `name` back, twice as long as the last time; returns the state that it shows."""
+        """Record a failed start, doubling the back-off, and return the waiting state to report."""
         count = self._counts[name] = self._counts.get(name, 0) + 1
         pull = waiting.reason == PULL_ERROR
         delays = self._pull_delays if pull else RETRY

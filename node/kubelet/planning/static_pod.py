@@ -17,7 +17,7 @@ MIRROR = "kubernetes.io/config.mirror"
 
 
 def from_manifest(manifest: Object, node_name: str) -> Object:
-    """The pod that a manifest means on this node."""
+    """Return the static pod that a manifest defines on this node."""
     text = orjson.dumps([node_name, manifest], option=orjson.OPT_SORT_KEYS)
     uid = hashlib.sha256(text).hexdigest()[:32]
     metadata = {
@@ -38,7 +38,7 @@ def from_manifest(manifest: Object, node_name: str) -> Object:
 
 
 def is_static(pod: Object) -> bool:
-    """Annotations alone prove nothing, but every pod of the API has a resourceVersion."""
+    """Return whether a pod is static: it has the source annotation and no resourceVersion."""
     return SOURCE in meta.annotations(pod) and not meta.resource_version(pod)
 
 
@@ -47,12 +47,14 @@ def is_mirror(pod: Object) -> bool:
 
 
 def mirrors(mirror: Object, pod: Object) -> bool:
-    """Whether `mirror` shows this very static pod, and will go on doing so."""
+    """Return whether `mirror` is the mirror of exactly this static pod, and is not being
+    deleted.
+    """
     return meta.annotations(mirror).get(MIRROR) == meta.uid(pod) and not meta.is_deleting(mirror)
 
 
 def mirror_of(pod: Object, node: Object) -> Object:
-    """The mirror pod to create; it goes with its Node."""
+    """Return the mirror pod to create for a static pod, owned by its Node."""
     owner = {"apiVersion": "v1", "kind": "Node", "name": meta.name(node), "uid": meta.uid(node)}
     metadata = {
         "name": meta.name(pod),

@@ -1,4 +1,4 @@
-"""What the runtime remembers about how to stop a container. Pure.
+"""A record, stored in the runtime with each container, of how to stop it. Pure.
 
 A kubelet that has started without an API server does not know its pods' specs, but must still be
 able to stop them properly.
@@ -23,7 +23,7 @@ def of(pod: Object, spec: Object) -> str:
 
 
 def pod_of(runtime: PodRuntime) -> Object:
-    """As much of a pod as it takes to stop its running containers."""
+    """Rebuild enough of a pod from its stop records to stop its running containers."""
     specs = [
         {"name": each.name, **json.loads(each.stop_record or "{}")} for each in runtime.running
     ]

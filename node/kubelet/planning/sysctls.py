@@ -1,4 +1,4 @@
-"""Which kernel parameters a pod may set. Pure.
+"""Checks which sysctls a pod may set. Pure.
 
 Kubernetes documentation, "Using sysctls in a Kubernetes Cluster"; the texts are the kubelet's.
 """
@@ -18,13 +18,15 @@ SAFE: Final = (
 
 
 def of(pod: Object) -> dict[str, str]:
-    """Name -> value, with dots as separators: `net/a/eth0.1` is `net.a.eth0/1` (sysctl.d(5))."""
+    """Return a pod's sysctls with dots as separators: `net/a/eth0.1` becomes `net.a.eth0/1`."""
     given = (pod["spec"].get("securityContext") or {}).get("sysctls") or ()
     return {_dotted(sysctl["name"]): sysctl["value"] for sysctl in given}
 
 
 def forbidden(pod: Object, allowed_unsafe: Sequence[str]) -> str:
-    """Why the pod is rejected, or empty. `allowed_unsafe` are names or patterns like `net.*`."""
+    """Return why a pod's sysctls are forbidden, or "". `allowed_unsafe` has patterns like
+    `net.*`.
+    """
     for name in of(pod):
         if name not in SAFE and not any(fnmatchcase(name, each) for each in allowed_unsafe):
             return f'forbidden sysctl: "{name}" not allowlisted'

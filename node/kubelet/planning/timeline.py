@@ -14,11 +14,11 @@ TICK = 1e-6
 
 
 class Timeline:
-    """The times of a container that was never observed are its timestamps."""
+    """The monotonic start and end times of containers; unobserved ones use their timestamps."""
 
     def __init__(self) -> None:
         self._times: dict[tuple[str, bool], float] = {}
-        """By container id, and by whether the event is its end."""
+        """The observed times, by container ID and by whether the event is the container's end."""
         self._latest = -math.inf
 
     def observe(self, runtime: PodRuntime, now: float) -> None:

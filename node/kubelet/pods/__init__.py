@@ -1,6 +1,6 @@
-"""The drivers of pods: a worker each, which looks, lets `planning` decide, and does what it says.
+"""The pod workers: one per pod, which observes, lets `planning` decide, and carries that out.
 
-`pod_workers` starts and feeds the workers, `pod_actions` makes the calls, `status_manager` reports.
-`static_pods` is their second source, beside the API; `node_shutdown` ends them all.
-Nothing is decided here that could be decided without I/O.
+`pod_workers` starts and notifies the workers, `pod_actions` makes the calls, `pod_volumes`
+maintains the volumes, and `status_manager` reports. `static_pods` is a second source of pods beside
+the API. Decisions that need no I/O belong in `planning`.
 """

@@ -1,4 +1,4 @@
-"""The pods that this node has taken, and whether it takes one more."""
+"""Tracks the pods that this node has admitted, and admits new ones."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -15,12 +15,12 @@ from podling.node.kubelet.planning.admission import Rejection
 
 
 class Admissions:
-    """What a pod takes of the node is its own from `admit`, or `keep`, until `release`."""
+    """Reserves node resources for each pod, from `admit` or `keep` until `release`."""
 
     def __init__(
         self, client: Client, node: Informer, node_name: str, unsafe_sysctls: Sequence[str] = ()
     ) -> None:
-        """`node`: the informer of this node alone."""
+        """`node` is an informer that watches only this Node."""
         self._client = client
         self._node = node
         self._classes = SharedReads[str, Object](partial(client.get, kinds.RUNTIME_CLASS))
@@ -29,16 +29,16 @@ class Admissions:
         self._reserved = admission.Reservations()
         self._allocations: dict[str, resize.Allocation] = {}
         self._pending: dict[str, tuple[Object, Rejection]] = {}
-        """Resizes that wait, by the pod's uid; the oldest first."""
+        """The pending resizes by pod UID, oldest first."""
         self.refusal: Rejection | None = None
-        """Why the node takes no pod at all for now."""
+        """If set, the reason for rejecting every new pod."""
 
     def keep(self, pod: Object) -> None:
-        """The pod has been taken before: it runs here."""
+        """Reserve resources, without checks, for a pod that already runs on this node."""
         self._take(resize.with_allocation(pod, resize.recorded(pod)))
 
     async def admit(self, pod: Object) -> Rejection | None:
-        """Take the pod, or say why not. Raises the client's errors."""
+        """Admit a pod, or return the reason for rejecting it. Raises the API client's errors."""
         if text := sysctls.forbidden(pod, self._unsafe_sysctls):
             return Rejection("SysctlForbidden", text)
         if self.refusal is not None:
@@ -53,16 +53,18 @@ class Admissions:
         return rejection
 
     async def runtime_handler(self, pod: Object) -> str:
-        """That of the pod's RuntimeClass; empty if it has none. Raises the client's errors."""
+        """Return the handler of the pod's RuntimeClass, or "". Raises the API client's errors."""
         name = pod["spec"].get("runtimeClassName")
         return (await self._classes.get(name))["handler"] if name else ""
 
     def allocation(self, pod: Object) -> resize.Allocation | None:
-        """The resources that its containers hold; None before admission and after release."""
+        """Return the resources allocated to a pod's containers, or None if it is not admitted."""
         return self._allocations.get(meta.uid(pod))
 
     def resize(self, pod: Object) -> Rejection | None:
-        """Allocate what an admitted pod desires now, or say why not."""
+        """Allocate the resources that an admitted pod now requests, or return why that is
+        impossible.
+        """
         node = self._node.get(self._name) or {}
         rejection = admission.check_resize(pod, node, self._reserved) or self._give_way(pod, node)
         if rejection is None:
@@ -73,17 +75,17 @@ class Admissions:
         return rejection
 
     def cancel_resize(self, uid: str) -> None:
-        """The pod waits for no room any more."""
+        """Drop the pod's pending resize."""
         self._pending.pop(uid, None)
 
     def release(self, uid: str) -> None:
-        """The pod needs nothing any more."""
+        """Free the pod's reservation."""
         self._allocations.pop(uid, None)
         self._reserved.remove(uid)
         self.cancel_resize(uid)
 
     def _give_way(self, pod: Object, node: Object) -> Rejection | None:
-        """A resize that waits goes on waiting while one that comes before it fits, too."""
+        """Defer a pending resize while one with higher precedence would fit too."""
         if meta.uid(pod) not in self._pending:
             return None
         for other in sorted((each for each, _ in self._pending.values()), key=_resize_order):

@@ -30,7 +30,7 @@ from podling.node.kubelet.probes.prober import Target
 
 CONFIG_ERROR = "CreateContainerConfigError"
 POST_START_LIMIT = 600.0
-"""Seconds after which a postStart hook is given up."""
+"""The timeout of a postStart hook, in seconds."""
 
 
 class ContainerStart:
@@ -48,7 +48,10 @@ class ContainerStart:
         self._event = partial(tools.event, self._pod, container=start.name)
 
     async def run(self) -> None:
-        """Returns when the container is in the cache. Raises ActionFailedError, after an Event."""
+        """Start the container, and wait until the cache has it.
+
+        A failure is recorded as an Event, and raises ActionFailedError.
+        """
         tools, pod, handler = self._tools, self._pod, self._sandbox.handler
         if fields := unsupported_fields.refused(pod, self._spec, tools.facts.lacking(handler)):
             raise self._failed(CONFIG_ERROR, unsupported_fields.message(fields, handler))
@@ -94,7 +97,7 @@ class ContainerStart:
         return environment.build(pod, self._spec, inputs)
 
     async def _complete(self, mounts: list[cri.Mount]) -> None:
-        """Add to the mounts of volumes what depends on the runtime."""
+        """Complete the volume mounts with what depends on the runtime, such as image volumes."""
         volumes = {volume["name"]: volume for volume in self._pod["spec"].get("volumes") or ()}
         for entry, mount in zip(self._spec.get("volumeMounts") or (), mounts, strict=False):
             if source := volumes[entry["name"]].get("image"):

@@ -1,4 +1,4 @@
-"""Sees to it that a container's image is on the node (upstream's image manager)."""
+"""Ensures that a container's image is on the node (upstream's image manager)."""
 
 from collections.abc import Callable
 from typing import Final
@@ -17,16 +17,16 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeCli
 from podling.node.kubelet.volumes.object_source import ObjectSource
 
 SUBSTITUTION: Final = "podling.io/runs-on-node"
-"""Our runtime's annotation of an image that it could not pull, with the reason."""
+"""The annotation with which Podling's runtime says why it could not pull an image."""
 STAND_IN: Final = "podling.io/stand-in"
-"""Another: the program of the node that runs in the place of an official image."""
+"""The annotation that names the node's program which runs in place of an official image."""
 
 #: (type, reason, message) of an Event about the container.
 Report = Callable[[str, str, str], None]
 
 
 class ImagePullError(Exception):
-    """The image is not there; `reason` is the container's state."""
+    """An image is not available; `reason` is the container's waiting reason."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -34,7 +34,7 @@ class ImagePullError(Exception):
 
 
 class ImagePuller:
-    """For all pods of a node."""
+    """Pulls the images of all pods on a node, following their pull policies."""
 
     def __init__(self, runtime: RuntimeClient, objects: ObjectSource, clock: WallClock) -> None:
         self._runtime = runtime
@@ -81,7 +81,7 @@ class ImagePuller:
     async def _pull_with_any(
         self, image: cri.ImageSpec, credentials: list[Credentials], sandbox: cri.PodSandboxConfig
     ) -> None:
-        """With the first credentials that the registry accepts."""
+        """Pull an image, trying each set of credentials until one works."""
         *others, last = credentials or [Credentials()]
         for auth in others:
             try:
@@ -102,7 +102,7 @@ class ImagePuller:
 
 
 def _report_use(image: cri.Image, usual: str, report: Report) -> None:
-    """Say what will run; `usual` if it is the image itself."""
+    """Record an Event about what will run; `usual` is the message if it is the image itself."""
     name, program = image.spec.image, image.spec.annotations.get(STAND_IN)
     if reason := image.spec.annotations.get(SUBSTITUTION):
         text = f'Image "{name}" cannot be pulled, so {program or "its command"} runs on this node'

@@ -14,7 +14,7 @@ log = logging.getLogger(__name__)
 
 
 class Interruptions:
-    """A file with one container id on each line."""
+    """The IDs of the containers that a node halt stopped, kept in a file with one per line."""
 
     def __init__(self, root: Path) -> None:
         self._path = root / "interrupted"

@@ -28,7 +28,7 @@ class NodeHalt:
 
     @contextlib.asynccontextmanager
     async def held(self, halt: Halt) -> AsyncIterator[None]:
-        """Begin to stop all containers, and start none until the block ends."""
+        """Start stopping all containers, and start no new ones until the context is left."""
         self._settings.interruptions.add_running(self._settings.cache.containers())
         self._halts.append(halt)
         self._apply()

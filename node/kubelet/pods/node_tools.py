@@ -1,4 +1,4 @@
-"""What the actions for all pods of a node share."""
+"""`NodeTools`: the services that the pod workers of a node share."""
 
 import logging
 from collections.abc import Callable, Iterable
@@ -49,7 +49,7 @@ NO_TOKEN = (
 
 
 class ActionFailedError(Exception):
-    """A step did not work; the pod waits and it is tried again."""
+    """A step in starting a pod failed. The pod waits, and the step is retried."""
 
     def __init__(self, waiting: Waiting) -> None:
         super().__init__(f"{waiting.reason}: {waiting.message}")
@@ -58,7 +58,7 @@ class ActionFailedError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class NodeTools:
-    """What the pods of a node share."""
+    """The runtime client, volume manager and other services that all pods of a node share."""
 
     runtime: RuntimeClient
     events: RuntimeEvents
@@ -69,11 +69,11 @@ class NodeTools:
     objects: ObjectSource
     claims: ClaimedVolumes
     tokens: Callable[[], PodTokens]
-    """Those of one more pod."""
+    """Creates the token manager for one pod."""
     certificates: Callable[[], PodCertificates]
     admissions: Admissions
     service_variables: Callable[[Object], dict[str, str]]
-    """The variables a pod gets about services."""
+    """Returns the Service environment variables of a pod."""
     recorder: Recorder
     facts: NodeFacts
     clock: WallClock
@@ -98,7 +98,7 @@ class NodeTools:
         return config
 
     def mountable(self, pod: Object, handler: str = "") -> Object:
-        """The pod without what it got unasked, where the node cannot give it."""
+        """Return the pod without its automounted token volume if this node cannot mount files."""
         mounts = self.facts.mounts_files_at(handler)
         return pod if mounts else pod_spec.without_api_access(pod)
 
@@ -129,7 +129,7 @@ class NodeTools:
         return PodFacts(pod_ips, facts.host_ips, facts.allocatable)
 
     async def refresh(self, sandbox_id: str) -> None:
-        """See what a call did. A runtime that does not answer will be listed when it is back."""
+        """Reread a sandbox after a call. If that fails, the runtime is listed when it is back."""
         try:
             await self.events.refresh(sandbox_id)
         except RuntimeCallError as error:

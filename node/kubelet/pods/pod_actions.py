@@ -1,7 +1,7 @@
-"""Carries out what was planned for a pod: the calls to runtime, disk and hooks, in their order.
+"""Carries out a pod's planned actions: calls to the runtime, the disk and hooks.
 
-Nothing is decided here. A failure has been recorded as an Event when it raises ActionFailedError,
-which has the reason for the state `waiting`. A container is started by `container_start`.
+Nothing is decided here. A failure is recorded as an Event and then raises ActionFailedError, which
+carries the reason for the `waiting` state. Containers are started by `container_start`.
 """
 
 import asyncio
@@ -27,14 +27,14 @@ HOOK_MARGIN = 2.0
 
 
 class PodActions:
-    """The steps for one pod."""
+    """The actions on one pod, such as creating its sandbox or killing a container."""
 
     def __init__(self, tools: NodeTools) -> None:
         self._tools = tools
         self._handler: str | None = None
 
     async def admit(self, pod: Object) -> Rejection | None:
-        """Have the node take the pod, or return why it does not."""
+        """Admit the pod to the node, or record and return the reason for rejecting it."""
         try:
             rejection = await self._tools.admissions.admit(pod)
         except (ApiError, TransportError) as error:
@@ -50,7 +50,7 @@ class PodActions:
         return pod_spec.with_used_volumes(self._tools.mountable(pod, self._handler or ""))
 
     async def create_sandbox(self, pod: Object, attempt: int) -> None:
-        """Make the sandbox and see it in the cache."""
+        """Create the pod's sandbox, and wait until the cache has it."""
         facts = self._tools.facts
         self._tools.refresh_dns()
         try:
@@ -79,9 +79,9 @@ class PodActions:
         address: str,
         earlier: Sequence[asyncio.Task[None]],
     ) -> None:
-        """preStop hook, SIGTERM, SIGKILL; returns when the container has ended.
+        """Stop a container (preStop hook, SIGTERM, SIGKILL), and wait until it has ended.
 
-        `earlier`: the kills that SIGTERM waits for.
+        SIGTERM is delayed until the kills in `earlier` have finished.
         """
         self._tools.event(pod, NORMAL, "Killing", kill.message, container=kill.name)
         loop = asyncio.get_running_loop()

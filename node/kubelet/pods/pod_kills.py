@@ -33,7 +33,7 @@ class PodKills:
         self._killing: dict[str, tuple[asyncio.Task[None], int]] = {}
         """The task and the grace period, by container id."""
         self._to_restart: dict[str, str] = {}
-        """By name, the id of the last container that was killed in order to start it again."""
+        """For each container name, the ID of the last container that was killed for a restart."""
 
     @property
     def under_way(self) -> frozenset[str]:
@@ -55,7 +55,9 @@ class PodKills:
         self._killing[kill.container_id] = (self._spawn(work, f"kill-{kill.name}"), kill.grace)
 
     def hurry(self, view: PodView) -> None:
-        """Cancel the kills whose container has ended, or has less time by now."""
+        """Cancel the kills whose container has ended, or whose grace period has since been
+        shortened.
+        """
         running = {container.id for container in view.runtime.running}
         for container_id, (task, given) in list(self._killing.items()):
             if view.grace_period < given or container_id not in running:

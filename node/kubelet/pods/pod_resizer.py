@@ -15,11 +15,11 @@ from podling.node.kubelet.planning.resize import ResizeState
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, NodeTools
 
 RETRY_SECONDS = 2.0
-"""Between attempts at a resize that is pending or has failed."""
+"""Seconds between attempts at a resize that is pending or has failed."""
 
 
 class PodResizer:
-    """Its worker calls `allocate` and `is_due` in every turn, and `apply` as an action."""
+    """Resizes one pod. Its worker calls `allocate` and `is_due` in every sync, then `apply`."""
 
     def __init__(
         self, tools: NodeTools, wake_after: Callable[[float], None], changed: Callable[[], None]
@@ -29,7 +29,7 @@ class PodResizer:
         self._wake_after = wake_after
         self._changed = changed
         self._started = False
-        """There is a new allocation, which the sandbox does not have yet."""
+        """Whether there is a new allocation that has not been applied to the sandbox yet."""
         self._retry_at = 0.0
         self.state = ResizeState()
 
@@ -55,7 +55,7 @@ class PodResizer:
         return pod
 
     def is_due(self, view: PodView) -> bool:
-        """Whether `apply` has work. Containers that must restart, which the plan sees to, first."""
+        """Return whether `apply` has work. Containers that must restart for the resize go first."""
         outdated = list(resize.outdated(view.pod, view.runtime))
         restarted = {c.id for spec, c in outdated if resize.needs_restart(view.pod, spec, c)}
         if restarted:

@@ -1,14 +1,13 @@
-"""The one task per pod: look at everything, plan, set the actions going, report; then wait.
+"""The worker of one pod, which repeats: observe, plan, start actions, report status, wait.
 
-A turn is synchronous and never waits, so it always sees one moment. Actions are tasks of their own:
+Each sync (a "turn") is synchronous, so it sees one consistent moment. Actions run as tasks:
 
-* one that brings the pod up (volumes, sandbox, containers in their order), cancelled when the pod
-  must stop;
-* one per container that is being killed, so that a long grace period keeps nothing else waiting;
-* one that stops the sandbox or cleans up at the end.
+* one brings the pod up (volumes, sandbox, containers in order), and is canceled if it must stop;
+* one for each container that is being killed, so that a long grace period blocks nothing else;
+* one stops the sandbox, or cleans up at the end.
 
-Each ends with another turn. Notifying twice is free: a change calls `poke` or `update`,
-and the next turn reads the newest state, wherever it came from.
+Each action triggers another turn when it ends. Repeated notifications cost nothing: a change calls
+`poke` or `update`, and the next turn reads the newest state.
 """
 
 import asyncio
@@ -49,7 +48,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class WorkerSettings:
-    """What all workers have in common."""
+    """The services and settings that all pod workers of a node share."""
 
     tools: NodeTools
     cache: RuntimeCache
@@ -62,7 +61,7 @@ class WorkerSettings:
 
 
 class PodWorker:
-    """Makes the runtime hold what one pod says; lives until nothing is left of the pod."""
+    """Makes the runtime match one pod's spec, until nothing is left of the pod."""
 
     def __init__(
         self, pod: Object, settings: WorkerSettings, ended: Callable[["PodWorker"], None]
@@ -89,7 +88,9 @@ class PodWorker:
         self._kills = PodKills(settings.tools, self._spawn)
         self._bringing_up: asyncio.Task[None] | None = None
         self._starting = ""
-        """The container whose postStart hook is not over: neither started nor probed yet."""
+        """The container whose postStart hook is still running, so it is not started or probed
+        yet.
+        """
         self._ending: asyncio.Task[None] | None = None
         self._admitted = settings.cache.pod(self.uid) is not None or static_pod.is_static(pod)
         if self._admitted:
@@ -119,19 +120,21 @@ class PodWorker:
         self.poke()
 
     async def stop(self) -> None:
-        """Let go of the pod; its containers keep running."""
+        """Stop the worker, leaving the pod's containers running."""
         self._timer.cancel()
         self._volumes.close()
         await self._probes.close()
         await self._tasks.close()
 
     def update(self, pod: Object) -> None:
-        """The API has a new state of the pod."""
+        """Take a new state of the pod from the API, and trigger a sync."""
         self._pod = pod
         self.poke()
 
     def report_to(self, mirror: Object | None) -> None:
-        """The status of this static pod goes to `mirror`; None: there is no mirror pod."""
+        """Report this static pod's status to the mirror pod `mirror`, or nowhere if that is
+        None.
+        """
         if self._mirror is not None and meta.uid(self._mirror) != meta.uid(mirror or {}):
             self._settings.status.forget(meta.uid(self._mirror))
         self._mirror = mirror
@@ -151,13 +154,13 @@ class PodWorker:
         self.poke()
 
     def remove(self) -> None:
-        """The API has no such pod (any more)."""
+        """Note that the pod is no longer in the API, so that it is stopped and cleaned up."""
         self._gone = True
         self._tools.admissions.release(self.uid)
         self.poke()
 
     def poke(self) -> None:
-        """There is news."""
+        """Trigger another sync of the pod."""
         self._wake.set()
 
     async def _run(self) -> None:
@@ -211,7 +214,7 @@ class PodWorker:
         )
 
     def _notice_changes(self) -> None:
-        """Of the spec, which may also come with the answer to a write of the status."""
+        """React to changes of the pod's volume inputs and images, whichever way they arrived."""
         self._volumes.observe(self._pod)
         for spec in pod_spec.all_containers(self._pod):
             name, image = spec["name"], spec.get("image", "")
@@ -395,7 +398,9 @@ class PodWorker:
         return task
 
     def _report_sync_failure(self, error: Exception) -> None:
-        """Something about this pod is beyond us; no other pod is to suffer from it."""
+        """Record an unexpected error as an Event on this pod, so that other pods are not
+        affected.
+        """
         self._tools.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
 
     def _failed(self, name: str, waiting: Waiting) -> None:
@@ -424,7 +429,7 @@ class PodWorker:
         self._tools.event(self._pod, WARNING, reason, message, container=name)
 
     def _wake_after(self, seconds: float) -> None:
-        """Schedule a turn; only the earliest one counts."""
+        """Schedule a sync after `seconds`, unless an earlier one is already scheduled."""
         self._timer.schedule(_monotonic() + max(seconds, 0.0) + 0.001)
 
 

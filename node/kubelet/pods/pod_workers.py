@@ -1,9 +1,9 @@
-"""The workers of all pods on this node, and what notifies them.
+"""Manages the workers of all pods on this node, and routes changes to them.
 
-pods of this node (informer)  -> a worker per uid: begin, update, or "it is gone"
+pods of this node (informer)  -> start, update or remove the worker of that UID
 static pods (files)           -> the same; their mirror pods only receive their status
-the runtime's events          -> the worker of that uid
-a sandbox without a pod       -> a worker that only ends it (deleted while the kubelet was down)
+the runtime's events          -> notify the worker of that UID
+a sandbox without a pod       -> a worker removes it (deleted while the kubelet was down)
 """
 
 import logging
@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 
 
 class PodWorkers:
-    """A component. The API's pods are run after `start`, when the network must be known."""
+    """The component that owns all pod workers. Call `start` once the node's network is known."""
 
     name = "pods"
 
@@ -42,7 +42,7 @@ class PodWorkers:
         self._tasks.spawn(self._find_orphans(), name="orphans")
 
     async def stop(self) -> None:
-        """Let go of all pods; they keep running."""
+        """Stop all workers, leaving their pods running."""
         if self._unsubscribe is not None:
             self._unsubscribe()
         await self._tasks.close()
@@ -58,7 +58,7 @@ class PodWorkers:
             self.pod_changed(key)
 
     def pod_changed(self, key: str) -> None:
-        """The pod of this key came, changed or went."""
+        """Start, update or remove the worker for a pod that was added, changed or deleted."""
         pod = self._wanted(key)
         uid = "" if pod is None else meta.uid(pod)
         replaced = [worker for worker in self._by_key.get(key, ()) if worker.uid != uid]
@@ -107,7 +107,7 @@ class PodWorkers:
         return [worker.pod for worker in self._workers.values() if not worker.finished.is_set()]
 
     def runtime_changed(self, uid: str) -> None:
-        """The runtime has news of the pod with this uid."""
+        """Notify the worker of a pod whose runtime state changed, or clean up an orphan."""
         worker = self._workers.get(uid)
         if worker is not None:
             worker.poke()
@@ -134,7 +134,9 @@ class PodWorkers:
         return worker
 
     async def _find_orphans(self) -> None:
-        """What the runtime holds of pods that were deleted while this kubelet was away."""
+        """Once the pod informer has synced, remove what the runtime has of pods that were
+        deleted.
+        """
         await self._pods.wait_synced()
         self._complete = True
         if self._postponed is None:  # A halted node has no worker for some pods that exist.

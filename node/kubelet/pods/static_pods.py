@@ -24,7 +24,7 @@ from podling.node.kubelet.logs.file_watch import FileWatch
 from podling.node.kubelet.planning import pod_spec, static_pod
 
 CHECK_INTERVAL = 20.0
-"""Seconds between two reads without a notification: a manifest may be a link."""
+"""Seconds between reads without a notification, which a symlinked manifest would not cause."""
 WRITE_TIME = 0.05
 """Seconds that an editor gets to finish replacing a file."""
 
@@ -33,7 +33,7 @@ Warn = Callable[[str, str], None]
 
 
 class ManifestDirectory:
-    """The static pods of one node."""
+    """The directory with the static pod manifests of one node."""
 
     def __init__(self, path: Path, node_name: str, warn: Warn) -> None:
         self._path = path
@@ -42,7 +42,7 @@ class ManifestDirectory:
         self._pods: dict[Path, Object] = {}
 
     def read(self) -> dict[str, Object]:
-        """The pods by key; of two with one name, that of the first file."""
+        """Return the static pods by key. If two have the same name, the first file wins."""
         before, self._pods = self._pods, {}
         for path in sorted(filter(Path.is_file, self._path.glob("[!.]*")), reverse=True):
             try:
@@ -101,7 +101,7 @@ class MirrorPods:
     def __init__(
         self, client: Client, pods: Informer, node_name: str, warn: Warn, rng: Random
     ) -> None:
-        """`pods`: the informer of this node's pods."""
+        """`pods` is the informer of this node's pods."""
         self._client = client
         self._pods = pods
         self._node_name = node_name
@@ -117,7 +117,7 @@ class MirrorPods:
             self._reconciler.enqueue(key)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Reconcile the mirror pods until canceled."""
         await self._pods.wait_synced()
         unsubscribe = self._pods.subscribe(self._reconciler.enqueue)
         try:

@@ -30,13 +30,14 @@ OWNED = frozenset(
         "ephemeralContainerStatuses",
     }
 )  # fmt: skip
-"""Fields of a pod's status that the kubelet writes; of the conditions, those it computes."""
+"""The fields of a pod's status that the kubelet writes; it owns only some of the conditions."""
 
 UNHURRIED, UNHURRIED_MAX = 0.2, 5.0
-"""Seconds that a status which says only "being made" waits for a better one: so long for each pod
-that has such a status, because a busy node must not get busier by reporting every step."""
+"""The delay of a non-urgent status in seconds: this much for each pod that has one, up to the
+maximum. A busy node must not get busier by reporting every startup step.
+"""
 WORKERS = 8
-"""Writes under way at a time."""
+"""The most concurrent status writes."""
 
 
 @dataclass(slots=True)
@@ -44,19 +45,19 @@ class _Report:
     """The status to write for one pod."""
 
     pod: Object
-    """The newest state of it that is known here."""
+    """The newest known state of the pod."""
     status: Object
     finished: bool
-    """Its containers are gone: it may be removed from the API."""
+    """Whether the pod's containers are gone, so that it may be removed from the API."""
     deleted: bool = False
     written: Object | None = None
-    """The status that was written last, and..."""
+    """The status that was written last."""
     answered: Object | None = None
-    """...what the API made of it; writing the same again would give the same."""
+    """The status that the API returned for `written`; writing that again would change nothing."""
 
 
 class StatusManager:
-    """A component; `publish` never waits and never raises."""
+    """The component that writes pod statuses in the background. `publish` never waits or raises."""
 
     name = "status"
 
@@ -70,7 +71,7 @@ class StatusManager:
 
     @property
     def idle(self) -> bool:
-        """Everything that was published has been written."""
+        """Whether every published status has been written."""
         return self._reconciler.idle
 
     async def start(self) -> None:
@@ -82,7 +83,7 @@ class StatusManager:
     def publish(
         self, pod: Object, status: Object, *, finished: bool = False, urgent: bool = True
     ) -> None:
-        """Report `status` of `pod` as the API has it. `finished`: delete it after that."""
+        """Queue a status for writing. If `finished`, the pod is deleted from the API afterward."""
         uid = meta.uid(pod)
         report = self._reports.get(uid)
         if report is None:
@@ -99,12 +100,12 @@ class StatusManager:
             self._reconciler.enqueue_after(uid, delay)
 
     def newest(self, pod: Object) -> Object:
-        """`pod`, or a later state of it that a write of ours was answered with."""
+        """Return `pod`, or a newer state of it from the response to a status write."""
         report = self._reports.get(meta.uid(pod))
         return pod if report is None else meta.newer(report.pod, pod)
 
     def forget(self, uid: str) -> None:
-        """The pod is gone: drop its status."""
+        """Drop the queued status of a pod that is gone."""
         self._reports.pop(uid, None)
 
     async def _report(self, uid: str) -> Result:
@@ -181,7 +182,7 @@ def patch_of(pod: Object, status: Object) -> Object:
 
 
 def _merged_conditions(old: list[Object], ours: list[Object]) -> list[Object]:
-    """Other parties' conditions stay where they are, ours are replaced or added."""
+    """Merge the kubelet's conditions into the pod's, leaving those of other writers in place."""
     wanted = {entry["type"]: entry for entry in ours}
     # These are removed when they no longer hold.
     over = {resize.PENDING, resize.IN_PROGRESS} - wanted.keys()

@@ -1,6 +1,6 @@
-"""The node's user and group ids that pods with `hostUsers: false` are mapped to.
+"""Allocates the host user and group IDs for pods with `hostUsers: false`.
 
-ROOT/pods/UID/userns holds the first id of a pod's range, and goes with the pod's directory.
+ROOT/pods/UID/userns holds the first ID of a pod's range, and is removed with the pod's directory.
 """
 
 import zlib
@@ -12,9 +12,11 @@ from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 
 IDS: Final = 65536
-"""Of one pod."""
+"""The number of IDs in one pod's range."""
 RANGES: Final = range(0x1000_0000, 0x7000_0000, IDS)
-"""Among those for containers (https://systemd.io/UIDS-GIDS), far above the usual /etc/subuid."""
+"""The first IDs of the ranges: reserved for containers (https://systemd.io/UIDS-GIDS), and far
+above the usual /etc/subuid.
+"""
 
 
 class UserNamespaces:
@@ -44,7 +46,7 @@ class UserNamespaces:
 
 
 def apply_to_container(sandbox: cri.PodSandboxConfig, config: cri.ContainerConfig) -> None:
-    """CRI wants the sandbox's mappings repeated in a container and in each of its mounts."""
+    """Copy the sandbox's ID mappings into a container and each of its mounts, as CRI requires."""
     users = sandbox.linux.security_context.namespace_options.userns_options
     if users.uids:
         config.linux.security_context.namespace_options.userns_options.CopyFrom(users)

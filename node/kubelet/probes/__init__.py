@@ -1,5 +1,5 @@
-"""Probes: when to run them, how to run them, and what a row of results means.
+"""Runs container probes, and evaluates their results.
 
-`probe_state` decides (pure), `prober` runs one, `pod_probes` keeps a pod's probes going. What a
-verdict means for the pod is decided in `planning`.
+`probe_state` evaluates (pure), `prober` runs one probe, and `pod_probes` schedules the probes of a
+pod. `planning` decides what a result means for the pod.
 """

@@ -1,8 +1,8 @@
-"""The probes of one pod's running containers: runs them when they are due, keeps their verdicts.
+"""Runs the probes of one pod's containers when they are due, and keeps their results.
 
-No container is ready before its status has been read again, a moment after its start, and still
-had it running: a program that cannot run exits immediately, and must not count as ready until then.
-(The upstream kubelet polls its runtime once a second, which has the same effect.)
+No container is ready until its status is reread shortly after its start and still shows it running,
+so that a program which exits immediately never counts as ready. (The upstream kubelet polls its
+runtime once a second, which has the same effect.)
 """
 
 import asyncio
@@ -27,7 +27,7 @@ Refresh = Callable[[str], Awaitable[None]]
 
 
 class PodProbes:
-    """Follows the set of running containers; `changed` is called when a verdict changes."""
+    """Probes the running containers of one pod, and calls `changed` when a result changes."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class PodProbes:
         *,
         settle_time: float,
     ) -> None:
-        """`settle_time`: seconds from a container's start to the look that may find it ready."""
+        """`settle_time` is the seconds from a container's start until it can first be ready."""
         self._prober = prober
         self._refresh = refresh
         self._changed = changed
@@ -50,7 +50,9 @@ class PodProbes:
 
     @property
     def health(self) -> Mapping[str, Health]:
-        """By container id, of the containers given to `follow` last."""
+        """The probe results, by container ID, of the containers that were last passed to
+        `follow`.
+        """
         return {key: probes.health for key, probes in self._containers.items()}
 
     @property
@@ -59,10 +61,10 @@ class PodProbes:
         return not all(probes.settled for probes in self._containers.values())
 
     def follow(self, pod: Object, running: Iterable[Container], address: str) -> None:
-        """Probe these containers and no others. `address`: the pod's.
+        """Probe exactly these containers, at the pod IP `address`.
 
-        A container that the API already calls started or ready (after a restart of the kubelet)
-        stays so until its probes say otherwise.
+        After a kubelet restart, a container that the API shows as started or ready stays so until
+        its probes say otherwise.
         """
         wanted = {container.id: container for container in running}
         for gone in self._containers.keys() - wanted.keys():
@@ -74,7 +76,7 @@ class PodProbes:
                 self._containers[container_id] = self._begin(pod, spec, container, address)
 
     def stop_liveness(self) -> None:
-        """The pod is being stopped: readiness probes go on, liveness probes stop."""
+        """Stop the liveness probes of a terminating pod; readiness probes continue."""
         for probes in self._containers.values():
             probes.stop_liveness()
 
@@ -96,7 +98,7 @@ class PodProbes:
 
 
 class _ContainerProbes:
-    """Up to three probes of one container."""
+    """The startup, liveness and readiness probes of one container."""
 
     def __init__(
         self,
@@ -165,7 +167,7 @@ class _ContainerProbes:
                 task.cancel()
 
     async def _settle(self, refresh: Callable[[], Awaitable[None]], after: float) -> None:
-        """A container that is found to have ended is followed no more when this returns."""
+        """Wait, then reread the container's status, retrying until the runtime responds."""
         while True:
             await asyncio.sleep(after)
             try:
@@ -201,7 +203,7 @@ class _ContainerProbes:
 
 
 def _expanded(probe: Object, spec: Object) -> Object:
-    """A probe's command may refer to the variables whose values stand in the spec."""
+    """Expand `$(VAR)` in an exec probe's command, using the literal `env` values of the spec."""
     if "exec" not in probe:
         return probe
     values = {each["name"]: each["value"] for each in spec.get("env") or () if "value" in each}
@@ -211,7 +213,7 @@ def _expanded(probe: Object, spec: Object) -> Object:
 
 
 def _recorded(pod: Object, container_id: str) -> Object:
-    """What the API says of this very container; empty if nothing."""
+    """Return the pod's reported status of the container with this ID, or an empty one."""
     for entry in pod_spec.container_statuses(pod):
         if str(entry.get("containerID", "")).endswith(f"://{container_id}"):
             return entry

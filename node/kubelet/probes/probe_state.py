@@ -1,12 +1,11 @@
-"""When to probe, and what a row of results means. Pure.
+"""Schedules one probe, and turns consecutive results into a verdict. Pure.
 
     results     . . x x x .        failureThreshold 3, successThreshold 1
-    verdict     s s s s F S        changes only after a whole row of the same result
+    verdict     s s s s F S        changes only after enough equal results in a row
 
-A readiness probe starts from failure, a liveness probe from success, and neither runs before
-the startup probe, if there is one, has succeeded; a startup probe does not run any more after that.
-Times are the event loop's seconds. Source: Kubernetes documentation, "Liveness, Readiness, and
-Startup Probes", and the API reference of Probe.
+A readiness probe starts as failed and a liveness probe as succeeded. Neither runs until the startup
+probe, if any, has succeeded, and that one then stops. Times are event-loop seconds. Sources:
+Kubernetes documentation, "Liveness, Readiness, and Startup Probes", and the API reference of Probe.
 """
 
 import enum
@@ -16,11 +15,11 @@ from typing import Self
 from podling.kube.objects.meta import Object
 
 SECOND_LOOK = 1.0
-"""Seconds, at most, from a readiness probe's first failure to its next run."""
+"""The most seconds from a readiness probe's first failure to its next run."""
 
 
 class ProbeKind(enum.Enum):
-    """The kind of probe; the value begins its field name (`livenessProbe`) and its events."""
+    """The kind of a probe. Its value is the prefix of its field (`livenessProbe`) and Events."""
 
     STARTUP = "startup"
     LIVENESS = "liveness"
@@ -29,7 +28,7 @@ class ProbeKind(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class ProbeTimes:
-    """The numbers of a Probe, defaulted; seconds and counts."""
+    """The timings, in seconds, and thresholds of a probe, with defaults applied."""
 
     initial_delay: float
     period: float
@@ -49,7 +48,7 @@ class ProbeTimes:
 
 
 class ProbeState:
-    """One probe of one running container."""
+    """The schedule and current verdict of one probe of a running container."""
 
     def __init__(self, kind: ProbeKind, times: ProbeTimes, started_at: float) -> None:
         self.kind = kind
@@ -57,18 +56,18 @@ class ProbeState:
         self.succeeding = kind is ProbeKind.LIVENESS
         """The verdict: ready, alive, or started."""
         self.condemned = False
-        """The container must be killed; no further result changes that."""
+        """Whether the container must be killed; no later result changes that."""
         self.next_at = started_at + times.initial_delay
         self._row = 0
         self._last: bool | None = None
 
     @property
     def over(self) -> bool:
-        """The probe does not run any more."""
+        """Whether the probe has stopped for good."""
         return self.condemned or (self.kind is ProbeKind.STARTUP and self.succeeding)
 
     def postpone(self, now: float) -> None:
-        """The next probe does not run before `now`."""
+        """Delay the next run of the probe until at least `now`."""
         self.next_at = max(self.next_at, now)
 
     def result(self, success: bool, now: float) -> bool:

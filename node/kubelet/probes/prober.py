@@ -1,7 +1,7 @@
-"""Probes a container once: an HTTP request, a TCP connection, a command, a gRPC call.
+"""Runs one probe against a container: an HTTP request, TCP connection, command or gRPC call.
 
-Probes and lifecycle hooks are described alike and share this file. Nothing is decided here: a
-result is yes or no, with a text for people.
+Lifecycle hooks have the same form, and are run here too. Nothing is decided here: a result is
+success or failure, with a message.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ USER_AGENT: Final = "kube-probe/1.37"
 DEFAULT_HEADERS: Final = {"User-Agent": USER_AGENT, "Accept": "*/*", "Accept-Encoding": ""}
 REDIRECTS: Final = 10
 OUTPUT_LIMIT: Final = 10 * 1024
-"""Bytes of a body or an output that are read and shown."""
+"""The most bytes of a response body or command output that are read and shown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,11 +35,11 @@ class Answer:
     success: bool
     output: str
     errored: bool = False
-    """The runtime failed, which says nothing about the container."""
+    """Whether the runtime failed, which says nothing about the container's health."""
     responded: bool = False
-    """An HTTP server answered with an error, which is enough for a hook."""
+    """Whether an HTTP server responded with an error status, which is enough for a hook."""
     warning: bool = False
-    """A success that says nothing about the container: a redirect to another host."""
+    """Whether the success is doubtful, because the response was a redirect to another host."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,13 +48,13 @@ class Target:
 
     container_id: str
     spec: Object
-    """Its part of the pod's spec, for the names of its ports."""
+    """The container's spec, which is used to resolve named ports."""
     address: str
     """The pod's address."""
 
 
 class Prober:
-    """A component: holds the HTTP session."""
+    """The component that runs probes and lifecycle hooks, with a shared HTTP session."""
 
     name = "prober"
 
@@ -78,7 +78,7 @@ class Prober:
             await self._session.close()
 
     async def ask(self, question: Object, target: Target, timeout: float) -> Answer:
-        """Put `question` (a Probe, or a handler of a hook) to `target`; never raises."""
+        """Run a probe or hook handler, `question`, against `target`. Never raises."""
         try:
             async with asyncio.timeout(timeout):
                 if "exec" in question:
@@ -146,7 +146,9 @@ def http_url(action: Object, target: Target) -> str:
 
 
 def _headers(action: Object) -> tuple[list[tuple[str, str]], list[str]]:
-    """Those to send, and the names of those to leave out: an empty value removes a default."""
+    """Return the headers of an `httpGet` to send, and those to omit because their value is
+    empty.
+    """
     headers = [
         (each["name"].title(), each.get("value", "")) for each in action.get("httpHeaders") or []
     ]
@@ -166,7 +168,7 @@ async def _tcp(action: Object, target: Target) -> Answer:
 
 
 def _refused(host: str, port: int | None, error: OSError) -> Answer:
-    """The operating system's error text, which people search for, not the HTTP library's."""
+    """Return a failed result with the operating system's error text, which people search for."""
     known = error.errno is not None and error.errno > 0
     reason = os.strerror(error.errno or 0).lower() if known else str(error)
     return Answer(False, f"dial tcp {host}:{port}: connect: {reason}")

@@ -1,5 +1,4 @@
-"""The node itself: its Node object, its Lease, and what its machine says about it.
+"""Maintains the node's Node object and Lease, and reads facts about its machine.
 
-`node_object` is pure. May live here: what is reported about the node. What is reported about
-pods belongs into `pods`.
+`node_object` is pure. Reports about pods belong in `pods`.
 """

@@ -1,4 +1,4 @@
-"""What the machine under the node says about itself (Linux's /proc, uname)."""
+"""Reads facts about the node's machine from /proc and uname."""
 
 import os
 import platform
@@ -7,11 +7,11 @@ from pathlib import Path
 from podling.node.kubelet.registration.node_object import Machine
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
-"""uname's names for architectures and Go's, which Kubernetes uses."""
+"""Maps uname's architecture names to Go's, which Kubernetes uses."""
 
 
 def read(directory: Path) -> Machine:
-    """`directory`: where the pods' files will be; its parents may be all there is yet."""
+    """Read the machine's facts. The disk is that of `directory`, which need not exist yet."""
     uname = os.uname()
     while not directory.exists():
         directory = directory.parent
@@ -30,7 +30,7 @@ def read(directory: Path) -> Machine:
 
 
 def text_of(path: str) -> str:
-    """Of a small file of the machine; empty if it cannot be read."""
+    """Return the text of a small file, or "" if it cannot be read."""
     try:
         return Path(path).read_text(encoding="utf-8", errors="replace").strip()
     except OSError:

@@ -1,4 +1,4 @@
-"""Says that the node is alive: renews its Lease in kube-node-lease.
+"""The node's heartbeat: renews its Lease in kube-node-lease.
 
 One small write per interval; the node lifecycle controller watches `renewTime`. Source: Kubernetes
 documentation, "Nodes", section "Node heartbeats".
@@ -23,7 +23,7 @@ NAMESPACE = "kube-node-lease"
 
 
 class NodeLease:
-    """A component, except that `start` takes the uid of its Node."""
+    """Renews the node's Lease periodically. `start` takes the UID of its Node."""
 
     def __init__(
         self,
@@ -35,7 +35,9 @@ class NodeLease:
         interval: float,
         offset: float,
     ) -> None:
-        """Seconds: that the Lease lasts, between two renewals, and by which those are shifted."""
+        """`duration`, `interval` and `offset` are the Lease's length, renewal period and phase, in
+        seconds.
+        """
         self._client = client
         self._node_name = node_name
         self._clock = clock
@@ -46,7 +48,7 @@ class NodeLease:
         self._tasks = TaskSet("node-lease")
 
     async def start(self, node_uid: str, wanted: Callable[[], bool]) -> None:
-        """`wanted`: whether the Node still exists."""
+        """Start renewing the Lease. `wanted` returns whether the Node still exists."""
         self._tasks.spawn(self._renew_forever(node_uid, wanted), name="renew")
 
     async def stop(self) -> None:

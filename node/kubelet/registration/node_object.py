@@ -1,7 +1,6 @@
-"""The Node object as its kubelet writes it. Pure.
+"""Builds the Node object and status that a kubelet writes. Pure.
 
-Conditions of other parties (and the taints, which are the API server's and the controllers') stay
-as they are.
+The conditions of other writers are left unchanged, and so are the taints.
 """
 
 from collections.abc import Mapping, Sequence
@@ -31,7 +30,7 @@ ISOLATION_LABEL = "podling.io/isolation"
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """Facts that do not change while the kubelet runs."""
+    """The facts about a machine that do not change while the kubelet runs."""
 
     architecture: str
     operating_system: str
@@ -41,14 +40,14 @@ class Machine:
     boot_id: str
     cpus: int
     memory: int
-    """Bytes."""
+    """The total memory in bytes."""
     storage: int
-    """Bytes of the file system that holds the pods."""
+    """The size in bytes of the file system that holds the pods."""
 
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
-    """Whether pods may come, and if not, why."""
+    """Whether the node is Ready, with the reason and message of that condition."""
 
     ready: bool
     reason: str
@@ -60,29 +59,29 @@ READY = Readiness(True, "KubeletReady", "kubelet is posting ready status")
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """What the kubelet knows of its node right now."""
+    """The kubelet's current knowledge of its node, from which the Node's status is built."""
 
     name: str
     machine: Machine
     capacity: Mapping[str, str]
     allocatable: Mapping[str, str]
     addresses: Sequence[str]
-    """The node's own, the main one first; may be empty while they are not known."""
+    """The node's IP addresses, the main one first; empty while they are not known."""
     port: int
-    """Of the node API; 0: not listening yet."""
+    """The port of the kubelet API; 0 if it is not listening yet."""
     runtime: str
-    """`name://version`."""
+    """The container runtime, as `name://version`."""
     version: str
     readiness: Readiness
     pressure: frozenset[str] = frozenset()
     """The conditions of PRESSURES that are true."""
     runtime_handlers: Sequence[Object] = ()
     isolation_level: str = ""
-    """Of pods without a RuntimeClass; empty if the runtime has no levels."""
+    """The isolation level of pods without a RuntimeClass; empty if the runtime has no levels."""
 
 
 def capacity(machine: Machine, max_pods: int, given: Mapping[str, str]) -> dict[str, str]:
-    """What the machine has; `given` amounts replace it."""
+    """Return the node's capacity from the machine's resources, overridden by `given`."""
     found = {
         "cpu": str(machine.cpus),
         "memory": f"{machine.memory // 1024}Ki",
@@ -104,13 +103,13 @@ def labels(report: NodeReport) -> dict[str, str]:
 
 
 def spec(provider_id: str, pod_cidr: str) -> Object:
-    """The spec to register with; what is empty is left to the controllers."""
+    """Return the spec of a new Node, leaving empty values for the controllers to set."""
     found: Object = {"providerID": provider_id} if provider_id else {}
     return found | ({"podCIDR": pod_cidr, "podCIDRs": [pod_cidr]} if pod_cidr else {})
 
 
 def status(report: NodeReport, previous: Object, now: float) -> Object:
-    """The status to report; `previous` is what the API has."""
+    """Return the Node status to report, given the `previous` one from the API."""
     machine = report.machine
     addresses = [{"type": "InternalIP", "address": address} for address in report.addresses]
     # Administrators advertise extended resources by patching the capacity.

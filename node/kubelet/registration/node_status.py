@@ -1,7 +1,7 @@
-"""Registers the node and keeps its Node object true.
+"""Registers the node, and keeps the status of its Node object up to date.
 
-The status is written when it changed (here or there: the node lifecycle controller may have called
-the node dead) and otherwise once in minutes; the heartbeat is its Lease.
+The status is written when it changes, either here or in the API (the node lifecycle controller may
+have marked the node as dead), and otherwise every few minutes. The heartbeat is the Lease.
 """
 
 import asyncio
@@ -22,11 +22,13 @@ from podling.node.kubelet.registration import node_object
 from podling.node.kubelet.registration.node_object import NodeReport
 
 RETRY_CAP = 1.0
-"""Seconds between two attempts to register, at most: a cluster may be starting beside us."""
+"""The most seconds between attempts to register; short, since the cluster may just be starting."""
 
 
 class NodeStatus:
-    """A component. `addressed` is set when the node knows its range of pod addresses."""
+    """The component that registers and updates the Node. `addressed` is set once it has a pod
+    CIDR.
+    """
 
     name = "node-status"
 
@@ -42,7 +44,9 @@ class NodeStatus:
         spec: Object,
         interval: float,
     ) -> None:
-        """`node`: the informer of this node alone; `interval`: seconds between idle reports."""
+        """`node` is an informer of only this Node; `interval` is the seconds between idle
+        reports.
+        """
         self._client = client
         self._node = node
         self._report = report
@@ -54,7 +58,9 @@ class NodeStatus:
         self._uid = ""
         self._newest: Object | None = None
         self._followed = False
-        """The informer had the Node; when it has not any more, it was deleted."""
+        """Whether the informer has seen the Node, so that its absence now means that it was
+        deleted.
+        """
         self.addressed = asyncio.Event()
         self.registered = asyncio.Event()
         self._reconciler = Reconciler(
@@ -64,7 +70,7 @@ class NodeStatus:
 
     @property
     def uid(self) -> str:
-        """Of the Node object, once registered."""
+        """The UID of the Node object, once it is registered."""
         return self._uid
 
     @property
@@ -89,7 +95,7 @@ class NodeStatus:
         await self._reconciler.stop()
 
     def changed(self) -> None:
-        """The report says something new."""
+        """Schedule a status update, because the node's report has changed."""
         self._reconciler.enqueue(self._report().name)
 
     async def _reconcile(self, name: str) -> Result:
@@ -102,7 +108,7 @@ class NodeStatus:
         return RequeueAfter(self._interval)
 
     def _follow(self, node: Object | None) -> None:
-        """Take what the informer has, unless our own write was answered with something newer."""
+        """Adopt the informer's Node, unless the response to a write of ours was newer."""
         if node is not None:
             self._followed = True
             self._see(node if self._newest is None else meta.newer(self._newest, node))

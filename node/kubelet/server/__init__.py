@@ -1,5 +1,5 @@
-"""What people do in a running pod from outside: exec, attach, port-forward.
+"""The kubelet's HTTPS API: logs, exec, attach, port-forward and metrics.
 
-What may live here finds the requested container and the runtime's URL for it. What goes through
-the connection is between the client and the runtime.
+For a stream, this package finds the container and the runtime's URL for it. The data on the
+connection is between the client and the runtime.
 """

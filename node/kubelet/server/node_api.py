@@ -1,18 +1,18 @@
-"""The node's own HTTPS server: logs, exec and port-forward for the API server.
+"""The kubelet's HTTPS server, which serves logs, streams and metrics.
 
     GET /containerLogs/NAMESPACE/POD/CONTAINER?follow=&tailLines=&sinceSeconds=&timestamps=&…
-    /exec, /attach, /portForward, /run    into a pod (see `streaming.stream_handlers`)
-    GET /pods       the pods on this node, as a PodList
-    GET /runningpods/    those that the runtime has, with their running containers
-    GET /stats/summary    what the node and its pods use
-    GET /metrics    what this process counts, for Prometheus
-    GET /metrics/resource    what the node and its pods use, for Prometheus
+    /exec, /attach, /portForward, /run    streams into a pod (see `stream_handlers`)
+    GET /pods                the pods on this node, as a PodList
+    GET /runningpods/        the pods in the runtime, with their running containers
+    GET /stats/summary       the resource usage of the node and its pods
+    GET /metrics             the metrics of this process, for Prometheus
+    GET /metrics/resource    the resource usage, for Prometheus
     GET /metrics/cadvisor    the same in detail, under cAdvisor's names
-    GET /healthz    ok
+    GET /healthz             ok
 
-Who asks has a client certificate of the group `system:masters`, as the API server has, or a token
-that opens some of the paths (`token_access`). Any certificate of the cluster's authority opens
-/healthz.
+A caller needs a client certificate in the group `system:masters`, as the API server has, or a
+token, which can open some of the paths (`token_access`). Any certificate from the cluster's CA
+opens /healthz.
 """
 
 import ssl
@@ -38,7 +38,7 @@ from podling.node.kubelet.stats.stats_provider import StatsProvider
 
 GROUP = "system:masters"
 REQUEST_LINE_MAX = 256 << 10
-"""Bytes; the whole command of an exec is in the query."""
+"""The longest request line in bytes; the query of an exec holds the whole command."""
 REFUSALS = {
     401: "Unauthorized",
     403: f"Forbidden: this takes a certificate of group {GROUP}, or a token that may get that part",
@@ -48,21 +48,21 @@ REFUSALS = {
 
 @dataclass(frozen=True, slots=True)
 class NodeApiConfig:
-    """Where the certificates are."""
+    """The certificates, port and limits of the kubelet API."""
 
     certificate: Path
     key: Path
     client_authority: Path
-    """Certificates of this authority may come in."""
+    """The CA bundle that verifies client certificates."""
     port: int
-    """0: any free port."""
+    """The port to listen on; 0 picks a free one."""
     revoked_groups: Set[str] = frozenset()
     """Client certificates with one of these groups are refused; the set may grow."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
 
 
 class NodeApi:
-    """A component, except that `start` takes its address."""
+    """The kubelet API server. `start` takes the address to listen on."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ class NodeApi:
         tokens: TokenAccess,
         metrics: CollectorRegistry | None = None,
     ) -> None:
-        """`metrics` is what the process counts; the number of pods is added to it."""
+        """`metrics` is the process's registry, to which a gauge of the number of pods is added."""
         self._config = config
         self._logs = logs
         self._streams = streams
@@ -133,7 +133,7 @@ class NodeApi:
         return response
 
     async def _check(self, request: web.Request) -> int:
-        """The status that the request deserves."""
+        """Authenticate and authorize a request, and return the resulting HTTP status."""
         groups = _groups(request)
         if groups and not groups.isdisjoint(self._config.revoked_groups):
             return 401

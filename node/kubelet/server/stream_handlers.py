@@ -1,13 +1,13 @@
-"""The paths of a kubelet that lead into its pods.
+"""The kubelet API's handlers for streams into pods.
 
     /exec/NAMESPACE/POD[/UID]/CONTAINER?command=&command=&input=&output=&error=&tty=
     /attach/NAMESPACE/POD[/UID]/CONTAINER?input=&output=&error=&tty=
     /portForward/NAMESPACE/POD[/UID]?port=
-    /run/NAMESPACE/POD[/UID]/CONTAINER?cmd=       (POST) the output of a command, when it has ended
+    /run/NAMESPACE/POD[/UID]/CONTAINER?cmd=       (POST) runs a command and returns its output
 
-The first three are upgrades, which the runtime's URL answers: bytes pass as they are, so every
-protocol serves that client and runtime have in common. Only the WebSocket around kubectl's
-port-forward is taken off here, as no runtime knows it.
+The first three are upgrades that are relayed unchanged to the runtime's streaming URL, so any
+protocol that client and runtime share works. Only the WebSocket tunnel around kubectl's
+port-forward is removed here, because no runtime supports it.
 """
 
 from collections.abc import Awaitable, Callable
@@ -27,13 +27,13 @@ from podling.node.kubelet.server.stream_requests import (
 TUNNEL_PREFIX = "SPDY/3.1+"
 TUNNELED = "portforward.k8s.io"
 MESSAGE_MAX = 16 << 20
-"""Bytes of one WebSocket message; kubectl sends 32 KiB."""
+"""The largest WebSocket message in bytes; kubectl sends 32 KiB."""
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class StreamHandlers:
-    """Handlers for aiohttp's router."""
+    """The aiohttp handlers for exec, attach, port-forward and run."""
 
     def __init__(self, requests: StreamRequests) -> None:
         self._requests = requests
@@ -125,7 +125,7 @@ async def _pass_on(request: web.Request, url: str) -> web.StreamResponse:
 
 
 async def _untunnel(request: web.Request, url: str) -> web.StreamResponse:
-    """SPDY inside of WebSocket messages becomes SPDY."""
+    """Relay a port-forward whose SPDY is tunneled in WebSocket messages as plain SPDY."""
     wanted = {
         "Connection": "Upgrade",
         "Upgrade": "SPDY/3.1",

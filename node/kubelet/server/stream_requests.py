@@ -1,4 +1,4 @@
-"""From a request for a stream to the runtime's URL that serves it."""
+"""Resolves an exec, attach or port-forward request to the runtime's streaming URL."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from http import HTTPStatus
@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 
 class StreamRequestError(Exception):
-    """There is nothing to connect to; `status` is the HTTP status to answer with."""
+    """A stream request cannot be served; `status` is the HTTP status of the response."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -25,7 +25,9 @@ class StreamRequestError(Exception):
 
 
 class StreamRequests:
-    """Answers for the pods on this node. Every method raises StreamRequestError."""
+    """Resolves stream requests for the pods on this node. Every method raises
+    StreamRequestError.
+    """
 
     def __init__(
         self,
@@ -33,7 +35,7 @@ class StreamRequests:
         cache: RuntimeCache,
         runtime: RuntimeClient,
     ) -> None:
-        """`pod`: the pod of this namespace and name, if it is on this node."""
+        """`pod` looks up a pod on this node by namespace and name."""
         self._pod = pod
         self._cache = cache
         self._runtime = runtime
@@ -66,7 +68,7 @@ class StreamRequests:
     async def run(
         self, namespace: str, name: str, container: str, command: Sequence[str]
     ) -> tuple[int, bytes]:
-        """Run a command to its end; (exit code, output)."""
+        """Run a command in a container until it ends, and return its exit code and output."""
         container_id = self._container(namespace, name, container)
         return await _answered(self._runtime.execute(container_id, command, 0))
 
@@ -89,7 +91,7 @@ class StreamRequests:
 
 
 def streams_wanted(query: Mapping[str, str]) -> StreamsWanted:
-    """The parameters `input`, `output`, `error` and `tty`, as every kubelet knows them.
+    """Parse the query parameters `input`, `output`, `error` and `tty`.
 
     Raises StreamRequestError if no stream is requested.
     """

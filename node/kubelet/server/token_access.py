@@ -1,7 +1,8 @@
-"""Lets in who asks for a node's metrics with a token, as Prometheus and metrics-server do.
+"""Authorizes bearer tokens on the kubelet API, as Prometheus and metrics-server use them.
 
-The API server says whose token it is (TokenReview), and whether they may `get` that part of the
-node (SubjectAccessReview): a ClusterRole allows it with the resource `nodes/metrics`.
+The API server identifies the token's user (TokenReview), and decides whether that user may `get`
+the node's subresource (SubjectAccessReview). A ClusterRole grants it with a resource such as
+`nodes/metrics`.
 """
 
 import asyncio
@@ -22,14 +23,16 @@ SUBRESOURCES: Final[Mapping[str, tuple[str, ...]]] = {
     "runningpods": ("pods", "proxy"),
     "healthz": ("healthz", "proxy"),
 }
-"""First part of a path that a token may open -> subresources of `nodes`, any of which opens it."""
+"""For the first segment of each path that a token may open, the `nodes` subresources that grant
+it.
+"""
 KEPT_SECONDS: Final = 30.0
-"""For which an answer is taken as still true."""
+"""Seconds for which a decision is cached."""
 KEPT_MAX: Final = 100
 
 
 class TokenAccess:
-    """Asks the API server, and keeps the newest answers for a while."""
+    """Checks tokens with the API server, and caches the recent decisions."""
 
     def __init__(self, client: Client, node_name: str) -> None:
         self._client = client
@@ -37,7 +40,7 @@ class TokenAccess:
         self._answers: OrderedDict[tuple[str, str], tuple[float, int]] = OrderedDict()
 
     async def check(self, token: str, path: str) -> int:
-        """The HTTP status that a GET of `path` deserves: 200, 401, 403, or 503 if none can say."""
+        """Return the HTTP status for a GET of `path`: 200, 401, 403, or 503 if the check failed."""
         for subresource in SUBRESOURCES.get(path.strip("/").split("/")[0], ()):
             if (status := await self._check(token, subresource)) != 403:
                 return status

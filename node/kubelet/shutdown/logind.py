@@ -31,16 +31,16 @@ LOGIND = DBusAddress(
 )
 ANNOUNCEMENT = {"type": "signal", "interface": LOGIND.interface, "member": "PrepareForShutdown"}
 TIMEOUT = 30.0
-"""Seconds for one call."""
+"""The timeout of one D-Bus call, in seconds."""
 
 
 class ShutdownInhibitor:
-    """A component. Where there is no logind it logs that, and does nothing."""
+    """The component that holds logind's shutdown lock. Without logind it only logs that fact."""
 
     name = "shutdown-inhibitor"
 
     def __init__(self, shutdown: NodeShutdown, seconds: float, bus: str = "SYSTEM") -> None:
-        """`seconds`: that the pods need. `bus`: a D-Bus address."""
+        """`seconds` is the time that the pods need to stop; `bus` is a D-Bus address."""
         self._shutdown = shutdown
         self._seconds = seconds
         self._bus = bus
@@ -65,7 +65,7 @@ class ShutdownInhibitor:
             log.warning("a shutdown will not wait for pods: no systemd-logind: %s", error)
 
     async def _inhibit(self, announcements: asyncio.Queue[Any]) -> None:
-        """Hold the lock through one shutdown; returns if that is cancelled."""
+        """Hold the delay lock through one shutdown, and return if that shutdown is canceled."""
         arguments = "shutdown", "kubelet", "Kubelet needs time to handle node shutdown", "delay"
         with await self._call(new_method_call(LOGIND, "Inhibit", "ssss", arguments)):
             await _until(announcements, shutting_down=True)
@@ -83,7 +83,9 @@ class ShutdownInhibitor:
             )
 
     async def _call(self, message: Any) -> Any:
-        """In a thread: only jeepney's blocking connections receive file descriptors."""
+        """Call a D-Bus method in a thread, since only jeepney's blocking API receives
+        descriptors.
+        """
 
         def call() -> Any:
             with blocking.open_dbus_connection(

@@ -26,14 +26,14 @@ MARGIN = 2.0
 
 @dataclass(frozen=True, slots=True)
 class ShutdownPolicy:
-    """Seconds for all pods, and the last part of those, which is for critical pods."""
+    """The shutdown grace period for all pods, and its last part for critical pods, in seconds."""
 
     grace_period: float = 30.0
     critical_grace_period: float = 10.0
 
 
 class NodeShutdown:
-    """Is asked by what learns of a shutdown: systemd-logind, or a signal."""
+    """Terminates the node's pods when systemd-logind or a signal announces a shutdown."""
 
     def __init__(
         self,

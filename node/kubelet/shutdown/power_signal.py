@@ -8,7 +8,7 @@ from podling.node.kubelet.shutdown.node_shutdown import NodeShutdown
 
 
 class PowerSignal:
-    """A component: on the signal the node terminates its pods, and takes none until restarted."""
+    """The component that terminates all pods on SIGPWR; the node admits none until restarted."""
 
     name = "power-signal"
 

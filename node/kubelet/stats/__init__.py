@@ -1,4 +1,4 @@
-"""What the node and its pods use: /stats/summary, /metrics/resource and /metrics/cadvisor.
+"""The resource usage of the node and its pods: /stats/summary and the /metrics paths.
 
-`stats_provider` measures, on request only; `summary` and `prometheus_text` are pure.
+`stats_provider` measures, only on request. `summary` and `prometheus_text` are pure.
 """

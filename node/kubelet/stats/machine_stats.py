@@ -1,4 +1,4 @@
-"""What the machine has left, and what this process uses, as parts of the Summary."""
+"""Reads the machine's free resources and this process's usage, for the stats Summary."""
 
 import os
 import resource
@@ -11,18 +11,18 @@ _PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
 def total_memory() -> int:
-    """Bytes."""
+    """Return the machine's total memory in bytes."""
     return os.sysconf("SC_PHYS_PAGES") * _PAGE
 
 
 def available_memory() -> int:
-    """Bytes that can be had without swapping, by the kernel's estimate."""
+    """Return the kernel's estimate of the bytes that can be allocated without swapping."""
     text = Path("/proc/meminfo").read_text()
     return int(text.partition("MemAvailable:")[2].split(maxsplit=1)[0]) * 1024
 
 
 def file_system(directory: Path) -> Object:
-    """FsStats of the one that has `directory`, or will have it."""
+    """Return the FsStats of the file system that holds `directory`, which need not exist yet."""
     disk = os.statvfs(next(path for path in (directory, *directory.parents) if path.exists()))
     return {
         "availableBytes": disk.f_bavail * disk.f_frsize,
@@ -35,7 +35,7 @@ def file_system(directory: Path) -> Object:
 
 
 def process_ids() -> Object:
-    """RlimitStats."""
+    """Return the machine's RlimitStats: the process ID limit and the current number of tasks."""
     limit = min(int(Path("/proc/sys/kernel", n).read_text()) for n in ("pid_max", "threads-max"))
     tasks = int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2])
     return {"maxpid": limit, "curproc": tasks}

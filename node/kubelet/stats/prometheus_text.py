@@ -24,7 +24,9 @@ _VOLUME_STATS = {
 
 
 def resource(summary: Object, measured_at: float) -> str:
-    """/metrics/resource. Samples have a timestamp, without which metrics-server drops them."""
+    """Format /metrics/resource. Samples have timestamps, without which metrics-server drops
+    them.
+    """
     node = [("", summary["node"])]
     pods, containers = [], []
     for pod in summary["pods"]:
@@ -69,9 +71,9 @@ def machine(cores: int, memory: int) -> str:
 
 
 def kubelet(node: str, pods: int, containers: Mapping[str, int], claims: Iterable[Object]) -> str:
-    """The part of /metrics that is looked up on request.
+    """Format the kubelet's metrics that are computed on request, for /metrics.
 
-    `containers`: how many are in each state. `claims`: VolumeStats, each with a `pvcRef`.
+    `containers` counts the containers by state; `claims` are VolumeStats with a `pvcRef`.
     """
     states = (f'{{container_state="{state}"}} {count}' for state, count in containers.items())
     text = _family("kubelet_node_name", "gauge", "Always 1.", [f'{{node="{node}"}} 1'])

@@ -1,4 +1,4 @@
-"""Measures what pods use, and only on request: a node at rest pays nothing for it."""
+"""Measures the resource usage of pods, only on request, so an idle node pays nothing for it."""
 
 import asyncio
 import contextlib
@@ -22,15 +22,15 @@ from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.stats import machine_stats, prometheus_text, summary
 
 WINDOW_MIN, WINDOW_MAX = 1.0, 90.0
-"""Seconds between two measurements from which a rate is made."""
+"""The shortest and longest interval, in seconds, from which a CPU rate is calculated."""
 FRESH_SECONDS = 5.0
-"""For which the same Summary is returned: each API server requests its own."""
+"""Seconds for which a Summary is reused, since each API server requests its own."""
 FEW = 10
-"""Up to so many pods, the runtime is asked about each and not about all."""
+"""The most pods for which the runtime is queried one by one, rather than for all at once."""
 
 
 class StatsProvider:
-    """Its methods raise RuntimeCallError."""
+    """Builds the stats Summary and usage metrics of a node. Its methods raise RuntimeCallError."""
 
     def __init__(
         self, config: KubeletConfig, settings: WorkerSettings, active: Callable[[], list[Object]]
@@ -47,7 +47,7 @@ class StatsProvider:
         self._measuring = asyncio.Lock()
 
     async def summary(self) -> Object:
-        """The newest Summary; the first one in a while takes a second."""
+        """Return a recent Summary. The first one after a pause takes a second to measure."""
         async with self._measuring:
             age = self._tools.clock() - self._rates.time
             if self._summary and 0 <= age < FRESH_SECONDS:
@@ -63,7 +63,9 @@ class StatsProvider:
         return prometheus_text.resource(await self.summary(), self._rates.time)
 
     async def cadvisor_metrics(self) -> str:
-        """With a runtime that has no metrics: CPU time and working set, whose names are alike."""
+        """Return /metrics/cadvisor. Without runtime metrics it has only CPU time and working
+        set.
+        """
         machine = prometheus_text.machine(os.cpu_count() or 1, machine_stats.total_memory())
         try:
             return prometheus_text.cadvisor(*await self._tools.runtime.metrics()) + machine
@@ -73,7 +75,7 @@ class StatsProvider:
             return await self.resource_metrics() + machine
 
     async def kubelet_metrics(self) -> str:
-        """Does not ask the runtime, and so does not fail."""
+        """Return the kubelet's own metrics. This makes no runtime call, so it does not fail."""
         claims = await self._claims(self._active())
         return prometheus_text.kubelet(
             self._config.node_name,
@@ -83,12 +85,14 @@ class StatsProvider:
         )
 
     def running_pods(self) -> list[PodRuntime]:
-        """Those with a ready sandbox, whether or not the API knows them."""
+        """Return the runtime's pods that have a ready sandbox, whether or not the API knows
+        them.
+        """
         found = filter(None, map(self._cache.pod, self._cache.uids()))
         return [each for each in found if each.ready_sandbox]
 
     async def of_pods(self, pods: Sequence[Object]) -> dict[str, Object]:
-        """Fresh PodStats, without rates, of those that have a sandbox; by uid."""
+        """Return fresh PodStats, without CPU rates, for the pods that have a sandbox, by UID."""
         wanted = {meta.uid(pod): pod for pod in pods}
         selectors = [{POD_UID: uid} for uid in wanted] if len(wanted) <= FEW else [{}]
         found = {
@@ -161,7 +165,7 @@ class StatsProvider:
 
 
 def _empty_dirs(pod: Object) -> dict[str, str]:
-    """The medium of each, by name."""
+    """Return the medium of each of a pod's emptyDir volumes, by name."""
     return {
         volume["name"]: volume["emptyDir"].get("medium", "")
         for volume in pod["spec"].get("volumes") or ()

@@ -1,7 +1,7 @@
-"""The kubelet's Summary (stats.k8s.io/v1alpha1), from CRI's statistics. Pure.
+"""Builds the kubelet's Summary (stats.k8s.io/v1alpha1) from CRI statistics. Pure.
 
-Several nodes may share a machine, so a node's usage is that of its agent and its pods. What is
-available is the machine's.
+Several nodes may share a machine, so a node's usage is that of its node process and its pods, while
+the available amounts are the machine's.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,12 +20,16 @@ class CpuRates:
     def __init__(self) -> None:
         self._counters: dict[str, int] = {}
         self.time = 0.0
-        """Of the last measurement."""
+        """The time of the last measurement."""
         self._total = 0
-        """Nanoseconds of the node: it does not fall when pods go."""
+        """The node's cumulative CPU time in nanoseconds, which does not drop when pods are
+        removed.
+        """
 
     def add_to(self, summary: Object, now: float) -> None:
-        """Add `usageNanoCores`, the node's CPU, and `windowSeconds`, of which rates are means."""
+        """Add `usageNanoCores`, the node's CPU usage, and the rates' `windowSeconds` to a
+        Summary.
+        """
         before, self._counters = self._counters, {}
         window, self.time = max(now - self.time, 1e-3), now
 
@@ -53,13 +57,16 @@ class CpuRates:
 
 
 def node(machine: Object, pods: Sequence[Object]) -> Object:
-    """NodeStats: `machine` with the memory of its system containers and of the pods."""
+    """Return NodeStats: `machine` with the summed memory of its system containers and the pods."""
     parts = [each["memory"] for each in (*machine["systemContainers"], *pods)]
     return machine | {"memory": machine["memory"] | _sums(parts, _MEMORY)}
 
 
 def pod(stats: cri.PodSandboxStats, started: Mapping[str, float]) -> Object:
-    """PodStats, without the kubelet's files; `started`: by id of sandbox or container."""
+    """Return PodStats, without the files that the kubelet measures itself.
+
+    `started` has the start times by sandbox or container ID.
+    """
     metadata, linux = stats.attributes.metadata, stats.linux
     containers = [_container(each, started) for each in linux.containers]
     found: Object = {
@@ -83,7 +90,7 @@ def pod(stats: cri.PodSandboxStats, started: Mapping[str, float]) -> Object:
 
 
 def add_ephemeral_storage(stats: Object, in_memory: Iterable[str]) -> None:
-    """Sum up a pod's writable layers, logs and volumes, but for the volumes named."""
+    """Add a pod's total for writable layers, logs and volumes, except the volumes `in_memory`."""
     skipped = set(in_memory)
     parts = [each[kind] for each in stats["containers"] for kind in ("rootfs", "logs")]
     parts += [each for each in stats["volume"] if each["name"] not in skipped]

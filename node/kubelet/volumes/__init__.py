@@ -1,6 +1,6 @@
-"""The volumes of pods: which files they hold, where their objects come from, and writing them.
+"""Sets up the volumes of pods, and fetches the objects that they project.
 
-`volume_files` decides which files there should be (pure), `object_source` reads and watches
-ConfigMaps and Secrets, `pod_tokens` requests tokens, `claimed_volumes` finds
-what is claimed, `volumes` makes the disk equal; `volume_types` is the table of what there is.
+`volume_files` decides which files a volume has (pure), `object_source` reads and watches ConfigMaps
+and Secrets, `pod_tokens` requests tokens, and `claimed_volumes` resolves claims. `volumes` writes
+it all to disk, using the table of supported types in `volume_types`.
 """

@@ -1,11 +1,11 @@
-"""Makes files the content of a volume in one step.
+"""Replaces the files of a volume atomically.
 
-    VOLUME/..data      -> ..8f3a…, a link that is swapped in one step
+    VOLUME/..data      -> ..8f3a…, a symlink that is swapped in one step
     VOLUME/..8f3a…/k   a file made from an object
     VOLUME/k           -> ..data/k
 
 So a reader sees all files of one version of the object or all of the next, never a mixture. The
-folder's name is a hash of what is in it: unchanged content is not written again.
+directory's name is a hash of its content, so unchanged content is not written again.
 """
 
 import contextlib
@@ -23,9 +23,9 @@ DATA = "..data"
 def write_files(
     directory: Path, files: Iterable[VolumeFile], finish: Callable[[Path], None] = lambda _: None
 ) -> bool:
-    """Make `files` the content of a volume in one step; whether anything changed.
+    """Atomically make `files` the content of a volume, and return whether anything changed.
 
-    `finish` is called with the new files' folder before any reader can see them.
+    `finish` is called with the new files' directory before any reader can see them.
     """
     files = sorted(files, key=lambda file: file.path)
     version = _version(files)
@@ -61,7 +61,7 @@ def write_files(
 
 
 def _link_names(directory: Path, names: set[str]) -> None:
-    """Every top-level name leads through `..data`; names that are no more, are removed."""
+    """Create a symlink through `..data` for each top-level name, and remove obsolete ones."""
     for entry in directory.iterdir():
         # What is no link is the mount point of another volume.
         if not entry.name.startswith("..") and entry.name not in names and entry.is_symlink():

@@ -9,15 +9,15 @@ from podling.node.kubelet.containers.references import MissingReferenceError, Vo
 
 
 class ClaimedVolumes:
-    """Reads as the node, which may see what its own pods claim."""
+    """Resolves a pod's claims to PersistentVolumes, with the kubelet's own API permissions."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
 
     async def read(self, pod: Object) -> dict[str, Object]:
-        """By the name of the pod's volume.
+        """Return the PersistentVolume of each claim, by the name of the pod's volume.
 
-        VolumeError says which claim is not usable; raises the client's errors.
+        Raises VolumeError for a claim that is not usable, and the API client's errors.
         """
         found = {}
         for name, claim in volumes.claims_of(pod):

@@ -32,6 +32,6 @@ def generate(key_type: str) -> tuple[bytes, bytes]:
 
 
 def clean_chain(chain: str) -> bytes:
-    """The certificates of a PEM text alone, without what stands between them."""
+    """Return only the certificates of a PEM text, without any text between them."""
     found = x509.load_pem_x509_certificates(chain.encode())
     return b"".join(certificate.public_bytes(Encoding.PEM) for certificate in found)

@@ -17,10 +17,11 @@ MS_NOSUID, MS_NODEV, MS_BIND, MS_REC, MS_PRIVATE = 2, 4, 1 << 12, 1 << 14, 1 << 
 MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
 SHARED_MEMORY = "/dev/shm"
 MEMORY = "memory"
-"""In a pod's directory: a link to its directory in SHARED_MEMORY, if it has one."""
+"""The name of the symlink in a pod's directory to its directory in SHARED_MEMORY, if it has one."""
 SECRETS = "secrets"
-"""In the kubelet's directory: a tmpfs with a directory for each pod. Upstream mounts one for each
-volume, but every mount of the node is copied at the start of each container."""
+"""The name of the tmpfs in the kubelet's directory that has a subdirectory for each pod. Upstream
+mounts one per volume, but every mount of the node is copied at each container start.
+"""
 
 _mounting = threading.Lock()
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -29,7 +30,8 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def make_in_memory(path: Path, size: int, pod_directory: Path) -> None:
     """Make `path` an empty directory in memory: a tmpfs of `size` bytes (0: the kernel's default).
 
-    Who may not mount gets a link into /dev/shm, whose size only eviction limits. Raises OSError.
+    Without the right to mount, it becomes a symlink into /dev/shm, whose size only eviction limits.
+    Raises OSError.
     """
     if path.is_symlink():  # from before the machine was restarted
         path.unlink()
@@ -54,7 +56,7 @@ def is_in_memory(path: Path, pod_directory: Path) -> bool:
 
 
 def secrets_directory(pod_directory: Path) -> Path | None:
-    """Where the pod's secrets stay off the disk; None if this user may not mount."""
+    """Return the pod's directory on the secrets tmpfs, or None if this user may not mount."""
     directory = _secrets_of(pod_directory)
     with _mounting:
         if not os.path.ismount(directory.parent):
@@ -67,19 +69,19 @@ def secrets_directory(pod_directory: Path) -> Path | None:
 
 
 def bind(descriptor: int, target: Path) -> None:
-    """Mount the very file or directory that is open at `target`. Raises OSError."""
+    """Bind-mount the file or directory behind an open descriptor at `target`. Raises OSError."""
     _mount(f"/proc/self/fd/{descriptor}", target, MS_BIND)
 
 
 def unmount(target: Path) -> None:
-    """Raises OSError."""
+    """Detach the mount at `target`, without propagating that. Raises OSError."""
     # Unmounting what lies below it must not propagate to where that came from.
     _mount("", target, MS_PRIVATE | MS_REC)
     _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), target)
 
 
 def release(pod_directory: Path) -> bool:
-    """Give back the mounts and the memory of a pod's volumes; whether no mount is left."""
+    """Free the mounts and memory of a pod's volumes, and return whether no mount is left."""
     shared = pod_directory / MEMORY
     if _is_own(shared):
         remove_tree(shared.readlink())
@@ -88,7 +90,7 @@ def release(pod_directory: Path) -> bool:
 
 
 def release_node(root: Path) -> bool:
-    """The same for all pods of the stopped kubelet whose directory is `root`."""
+    """Like `release`, for all pods of the stopped kubelet whose directory is `root`."""
     if not all(map(release, root.glob("pods/*"))):
         return False
     if os.path.ismount(root / SECRETS):
@@ -112,7 +114,7 @@ def _unmount_below(directory: Path) -> bool:
 
 
 def _is_own(link: Path) -> bool:
-    """After a restart of the machine, any user can take a name in /dev/shm."""
+    """Return whether a link's target belongs to this user; anybody can take a name in /dev/shm."""
     try:
         return link.readlink().lstat().st_uid == os.geteuid()
     except OSError:
@@ -127,7 +129,7 @@ def _mounts_below(directory: Path) -> list[Path]:
 
 
 def _mount(source: str, target: Path, flags: int, options: str = "") -> None:
-    """The kernel ignores the type of a bind mount and of a change of propagation."""
+    """Call mount(2) with type tmpfs, which the kernel ignores for binds and propagation changes."""
     arguments = source.encode(), bytes(target), b"tmpfs", ctypes.c_ulong(flags), options.encode()
     _check(_libc.mount(*arguments), target)
 

@@ -1,7 +1,7 @@
-"""ConfigMaps and Secrets, read when a pod needs them and followed while a volume shows them.
+"""Reads the ConfigMaps and Secrets that pods need, and watches those that volumes project.
 
-Each is read and watched by its own name, so that a node sees only what its pods refer to. Trust
-bundles are for everybody, and are read and watched all together.
+Each is read and watched by name, so a node sees only what its pods refer to. Trust bundles are
+readable by everybody, and are read and watched all together.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ KINDS: dict[str, Kind] = {
 }
 
 READS: Final = 4
-"""Objects read at a time."""
+"""The most objects that are read concurrently."""
 
 #: Kind, namespace and name; without a name, all objects of the kind.
 Key = tuple[str, str, str]
@@ -45,12 +45,12 @@ UNKNOWN: Final = "?"
 
 
 class ObjectSource:
-    """Reads through `client`; a component that ends its watches."""
+    """The component that reads and watches the objects which the node's pods refer to."""
 
     name = "objects"
 
     def __init__(self, client: Client, rng: Random, turns: WatchTurns) -> None:
-        """`turns`: the connections for watches."""
+        """`turns` provides the connections for watches."""
         self._client = client
         self._rng = rng
         self._reads = asyncio.Semaphore(READS)
@@ -60,14 +60,16 @@ class ObjectSource:
         self._tasks = TaskSet(self.name)
 
     async def start(self) -> None:
-        """Nothing to do before the first pod."""
+        """Do nothing; watches start when a pod needs them."""
 
     async def stop(self) -> None:
         await self._tasks.close()
         self._followed.clear()
 
     async def get(self, key: Key) -> list[Object]:
-        """The objects as they are now, none if there are none. Raises the client's errors."""
+        """Return the current objects for a key, which may be none. Raises the API client's
+        errors.
+        """
         return await self._shared.get(key)
 
     async def _fetch(self, key: Key) -> list[Object]:
@@ -81,13 +83,15 @@ class ObjectSource:
                 return []
 
     async def read(self, namespace: str, references: Iterable[Reference]) -> Sources:
-        """The objects as they are now; absent ones are left out. Raises the client's errors."""
+        """Read the referenced objects, leaving out absent ones. Raises the API client's errors."""
         return await PodObjects(self, namespace, references, lambda: None).read()
 
     def follow(
         self, namespace: str, references: Iterable[Reference], changed: Callable[[], None]
     ) -> "PodObjects":
-        """What one pod refers to; `changed` is called when it is not any more as it was read."""
+        """Watch the objects that one pod refers to; `changed` is called if one changes after a
+        read.
+        """
         objects = PodObjects(self, namespace, references, changed)
         for key in objects.keys:
             followed = self._followed.get(key)
@@ -130,10 +134,10 @@ class PodObjects:
         self.keys = tuple(sorted({_key(each, namespace) for each in references}))
         self._given: dict[Key, str] = {}
         self._reading: dict[Key, str] = {}
-        """What was heard of an object while it was being read, `UNKNOWN` if nothing was."""
+        """The version that a watch reported for each object during its read, or `UNKNOWN`."""
 
     async def read(self) -> Sources:
-        """The objects as they are now; absent ones are left out. Raises the client's errors."""
+        """Read the pod's objects, leaving out absent ones. Raises the API client's errors."""
         self._given.clear()
         found: dict[tuple[str, str], Object] = {}
         for key in self.keys:
@@ -153,7 +157,7 @@ class PodObjects:
         return objects
 
     def heard(self, key: Key, version: str) -> None:
-        """The object has this version now. One that is still to be read, is read as it is then."""
+        """Note an object's new version from a watch, and notify the pod if it has read another."""
         if key in self._reading:
             self._reading[key] = version
         elif key in self._given and self._given[key] != version:
@@ -168,12 +172,14 @@ def _key(reference: Reference, namespace: str) -> Key:
 
 
 def _newest(objects: Iterable[Object]) -> str:
-    """The newest of their resourceVersions."""
+    """Return the newest resourceVersion among the objects."""
     return max(map(meta.resource_version, objects), key=int, default=ABSENT)
 
 
 class _Followed:
-    """One object and those who want to hear of it: what a reflector fills, keeping nothing."""
+    """A reflector's target for one watched object: notifies the interested pods, and stores
+    nothing.
+    """
 
     task: asyncio.Task[None]
 

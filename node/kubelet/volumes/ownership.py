@@ -1,7 +1,7 @@
-"""`fsGroup`: gives the files of a volume to a group that all containers of the pod are in.
+"""Applies `fsGroup`: gives a volume's files to a group that all of the pod's containers are in.
 
-Where this user may not give files away they stay its own; the pod's Event FieldsNotApplied says so.
-Source: the API reference of PodSecurityContext.
+If this user may not change file groups, the files stay as they are, and the pod's FieldsNotApplied
+Event says so. Source: the API reference of PodSecurityContext.
 """
 
 import contextlib
@@ -37,7 +37,7 @@ def apply(directory: Path, pod: Object, permissions: int = READ_WRITE) -> None:
 
 
 def _change(name: str, parent: int | None, group: int, permissions: int) -> None:
-    """Never through a link: another pod may be writing to the volume."""
+    """Change one entry's group and mode, never through a symlink, which another pod may plant."""
     descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)
     try:
         mode = os.fstat(descriptor).st_mode

@@ -1,6 +1,6 @@
-"""The certificates that a pod's volumes show: requested for the pod alone, renewed before they end.
+"""Requests the certificates in a pod's projected volumes, and renews them before they expire.
 
-The signer's controller issues them; this node only waits for the answer.
+The signer's controller issues them; the kubelet only waits for the result.
 """
 
 import asyncio
@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 JITTER: Final = 300.0
 """Seconds over which the renewals of pods that started together are spread."""
 RETRY: Final = 10.0
-"""Seconds between two looks at a request for a renewal."""
+"""Seconds between checks of a pending renewal request."""
 REFUSALS: Final = ("Denied", "Failed")
 
 
@@ -42,10 +42,12 @@ class _Issued:
     renewal: float
     end: float
     obtained: float
-    """When it was issued or last kept. If that is in the future, it may not be valid yet."""
+    """The time at which it was issued or last kept. If that is in the future, the clock was set
+    back, and the certificate may not be valid yet.
+    """
 
     def due(self, now: float) -> float:
-        """When to renew it, as a wall time."""
+        """Return the wall-clock time at which to renew the certificate."""
         return self.renewal if self.obtained <= now + 1 else now
 
 
@@ -68,7 +70,7 @@ class PodCertificates:
 
     @property
     def renewal(self) -> float:
-        """When `read` has to be called again, in seconds since 1970."""
+        """The Unix time at which `read` must be called again to renew a certificate."""
         now = self._clock()
         return min((issued.due(now) for issued in self._issued.values()), default=math.inf)
 

@@ -1,4 +1,4 @@
-"""The tokens that a pod's volumes show: requested for the pod alone, renewed before they end."""
+"""Requests the service account tokens in a pod's volumes, and renews them before they expire."""
 
 import asyncio
 import logging
@@ -19,16 +19,16 @@ from podling.node.kubelet.containers.references import TokenReference, Tokens
 log = logging.getLogger(__name__)
 
 LIFETIME_USED = 0.8
-"""A token is renewed after this part of its lifetime; after a day at the latest."""
+"""The fraction of its lifetime after which a token is renewed; after a day at the latest."""
 AGE_MAX = 24 * 3600.0
 JITTER = 10.0
 """Seconds over which the renewals of pods that started together are spread."""
 RETRY = 10.0
-"""Seconds at least between two requests for the same token."""
+"""The least seconds between two requests for the same token."""
 
 
 REQUESTS = 4
-"""Tokens that a node requests at a time."""
+"""The most token requests that a node makes concurrently."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,10 +37,12 @@ class _Token:
     renewal: float
     end: float
     obtained: float
-    """When it was issued or last kept. If that is in the future, it may not be valid yet."""
+    """The time at which it was issued or last kept. If that is in the future, the clock was set
+    back, and the token may not be valid yet.
+    """
 
     def due(self, now: float) -> float:
-        """When to renew it, as a wall time."""
+        """Return the wall-clock time at which to renew the token."""
         return self.renewal if self.obtained <= now + 1 else now
 
 
@@ -50,7 +52,9 @@ class PodTokens:
     def __init__(
         self, client: Client, clock: WallClock, rng: Random, requests: asyncio.Semaphore
     ) -> None:
-        """`requests` is held by each request: a node that starts again needs tokens for all."""
+        """`requests` limits concurrent requests, since a restarted node needs tokens for all
+        pods.
+        """
         self._client = client
         self._requests = requests
         self._clock = clock
@@ -59,7 +63,7 @@ class PodTokens:
 
     @property
     def renewal(self) -> float:
-        """When `read` has to be called again, in seconds since 1970."""
+        """The Unix time at which `read` must be called again to renew a token."""
         now = self._clock()
         return min((token.due(now) for token in self._tokens.values()), default=math.inf)
 

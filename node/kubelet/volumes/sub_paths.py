@@ -17,7 +17,7 @@ from podling.node.kubelet.volumes import node_mounts
 
 @contextlib.contextmanager
 def opened(volume: Path, below: str, *, create: bool) -> Iterator[int]:
-    """An O_PATH descriptor of `below` in `volume`; `create` makes missing directories.
+    """Yield an O_PATH descriptor of `below` in `volume`; `create` makes missing directories.
 
     Raises MissingReferenceError if it leads out of the volume, and OSError.
     """
@@ -43,7 +43,9 @@ def opened(volume: Path, below: str, *, create: bool) -> Iterator[int]:
 
 @contextlib.contextmanager
 def pinned(volume: Path, below: str, place: Path | None) -> Iterator[Path]:
-    """The path to give to the runtime: `place` if this user may mount there, else the real one."""
+    """Yield a subPath's path for the runtime: a bind mount at `place` if allowed, else the real
+    one.
+    """
     with opened(volume, below, create=True) as descriptor:
         found = path_of(descriptor).readlink()
         if place is not None:
@@ -63,7 +65,7 @@ def pinned(volume: Path, below: str, place: Path | None) -> Iterator[Path]:
 
 
 def path_of(descriptor: int) -> Path:
-    """Names what is open, whatever has happened to its path."""
+    """Return a /proc path that refers to an open file, even if it was renamed or replaced."""
     return Path(f"/proc/self/fd/{descriptor}")
 
 

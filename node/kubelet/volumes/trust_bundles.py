@@ -1,4 +1,4 @@
-"""The certificates of ClusterTrustBundles, as one file of a volume shows them. Pure."""
+"""Builds the PEM file of a volume that projects ClusterTrustBundles. Pure."""
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
@@ -13,9 +13,9 @@ from podling.node.kubelet.containers.references import (
 
 
 def anchors(source: Object, sources: Sources) -> bytes:
-    """Each certificate once, as PEM, of the bundle that `source` names or of those it selects.
+    """Return the deduplicated certificates, in PEM, of the bundles that `source` selects.
 
-    Raises MissingReferenceError if there is no such bundle and there has to be one.
+    Raises MissingReferenceError if a required bundle does not exist.
     """
     found = {
         certificate.public_bytes(Encoding.PEM)

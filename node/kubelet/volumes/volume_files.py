@@ -42,7 +42,9 @@ def has_files(volume: Object) -> bool:
 
 
 def files(pod: Object, volume: Object, sources: Sources, facts: PodFacts) -> list[VolumeFile]:
-    """What has to be in `volume`; MissingReferenceError names what is missing."""
+    """Return the files that `volume` must hold. Raises MissingReferenceError for a missing
+    source.
+    """
     if "projected" in volume:
         projected = volume["projected"]
         mode = projected.get("defaultMode", DEFAULT_MODE)
@@ -97,7 +99,7 @@ def _of_source(
 
 
 def _private(pod: Object, file: VolumeFile) -> VolumeFile:
-    """Credentials are for their user or fsGroup alone, where the pod's spec says who that is."""
+    """Restrict a credential file to the pod's user or fsGroup, if the spec names one."""
     specs = pod_spec.all_containers(pod)
     users = {security_context.effective(pod, spec).get("runAsUser") for spec in specs}
     owner = users.pop() if len(users) == 1 else None

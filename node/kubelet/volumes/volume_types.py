@@ -1,13 +1,13 @@
-"""The types of volume that this node has, each with what makes one be there.
+"""The supported volume types, each with the function that sets it up.
 
-A volume is a folder of the pod's, or a link to what lies elsewhere on the node:
+A volume is a directory of the pod, or a symlink to another place on the node:
 
-    emptyDir, configMap                                      a folder
-    secret, downwardAPI, projected                           a link into a tmpfs, or a folder
-    emptyDir of medium Memory                                a tmpfs, or a link into /dev/shm
-    image                                                    nothing: the runtime mounts it
-    hostPath                                                 a link to the path, or to pods' logs
-    persistentVolumeClaim, ephemeral                         a link to where the PersistentVolume is
+    emptyDir, configMap                  a directory
+    secret, downwardAPI, projected       a symlink into a tmpfs, or a directory
+    emptyDir of medium Memory            a tmpfs, or a symlink into /dev/shm
+    image                                nothing: the runtime mounts it
+    hostPath                             a symlink to the path, or to the pods' logs
+    persistentVolumeClaim, ephemeral     a symlink to the PersistentVolume
 """
 
 from collections.abc import Callable, Mapping
@@ -26,21 +26,21 @@ from podling.node.kubelet.volumes import atomic_writer, node_mounts, ownership, 
 
 @dataclass(frozen=True, slots=True)
 class NodeDirectories:
-    """What volumes know of the node's file system."""
+    """The directories of the node that volumes use or must avoid."""
 
     own_volumes: Path
-    """Holds the volumes of Podling's own drivers."""
+    """The directory with the PersistentVolumes of Podling's own drivers."""
     logs: Path
-    """Of the node's pods; see `log_directory`."""
+    """The directory with the logs of the node's pods; see `log_directory`."""
     hidden: Path | None = None
-    """Not for pods, so no hostPath may lie in it: it has the keys of the cluster."""
+    """The directory with the cluster's keys, in which no hostPath may lie."""
     secrets_in_memory: bool = False
-    """See `KubeletConfig`."""
+    """Whether to keep secret, projected and downwardAPI volumes on a tmpfs."""
 
 
 @dataclass(frozen=True, slots=True)
 class SetUp:
-    """One volume of a pod, with all that can be in it."""
+    """The inputs for setting up one volume of a pod."""
 
     pod: Object
     volume: Object
@@ -50,7 +50,7 @@ class SetUp:
 
 
 def set_up(path: Path, given: SetUp) -> None:
-    """Make the volume be at `path`, and current. Raises OSError or MissingReferenceError."""
+    """Create or update a volume at `path`. Raises OSError or MissingReferenceError."""
     kind = next((field for field in given.volume if field != "name"), "emptyDir")
     make = TYPES.get(kind)
     if make is None:
@@ -96,7 +96,9 @@ def _empty(path: Path, given: SetUp) -> None:
 
 
 def _memory_size(source: Object, given: SetUp) -> int:
-    """Bytes: the least of the volume's limit, the pod's, and what the node has; 0: unknown."""
+    """Return a memory volume's size in bytes: the least of its, the pod's and the node's limit, or
+    0.
+    """
     limits = [
         quantity.parse(spec.get("resources", {}).get("limits", {}).get("memory", "0")).value()
         for spec in pod_spec.all_containers(given.pod)
@@ -151,14 +153,14 @@ NO_TYPE = frozenset(
         "volumeMode",
     }
 )  # fmt: skip
-"""Fields of a PersistentVolume's spec; the one besides them says what it is."""
+"""The fields of a PersistentVolume's spec that are not its volume source."""
 
 PERSISTENT: Mapping[str, Callable[[Object, NodeDirectories], Path]] = {
     "csi": _csi,
     "hostPath": lambda source, directories: _checked(source, directories),
     "local": _local,
 }
-"""Type of a PersistentVolume -> where it is on this node."""
+"""For each PersistentVolume source type, the function that returns its path on this node."""
 
 TYPES: Mapping[str, Callable[[Path, SetUp], None]] = {
     "configMap": _files,
@@ -171,7 +173,7 @@ TYPES: Mapping[str, Callable[[Path, SetUp], None]] = {
     "projected": _secret_files,
     "secret": _secret_files,
 }
-"""Type of a pod's volume -> what makes one."""
+"""For each pod volume type, the function that sets it up."""
 
 
 def _link(path: Path, target: Path) -> None:
@@ -184,7 +186,7 @@ def _link(path: Path, target: Path) -> None:
 
 
 def _allowed(path: str, directories: NodeDirectories) -> Path:
-    """Where `path` is, links followed, if pods may see it."""
+    """Resolve a host path. Raises MissingReferenceError if it is in the cluster's own directory."""
     found, hidden = Path(path).resolve(), directories.hidden
     if hidden is not None and found.is_relative_to(hidden.resolve()):
         raise MissingReferenceError(
@@ -194,9 +196,9 @@ def _allowed(path: str, directories: NodeDirectories) -> Path:
 
 
 def _checked(source: Object, directories: NodeDirectories) -> Path:
-    """The path of the node, which is of the type that `source` says.
+    """Return a hostPath's resolved path, after checking it against its `type`.
 
-    One of no type is made if nothing is there, as container engines do with what they mount.
+    A missing path without a type is created, as container engines do.
     """
     path, kind = _allowed(source["path"], directories), source.get("type") or ""
     if kind == "DirectoryOrCreate" or (not kind and not path.exists()):

@@ -1,8 +1,8 @@
-"""The volumes of the node's pods, as folders, files and links of the host.
+"""Manages the volumes of the node's pods as directories, files and symlinks on the host.
 
-ROOT/pods/UID/volumes/NAME      one volume of one pod; `volume_types` says what it is
-ROOT/pods/UID/etc-hosts         its /etc/hosts
-ROOT/pods/UID/volume-subpaths   mount points, in use while a container starts (`sub_paths`)
+ROOT/pods/UID/volumes/NAME      one volume of one pod; see `volume_types`
+ROOT/pods/UID/etc-hosts         the pod's /etc/hosts
+ROOT/pods/UID/volume-subpaths   mount points used while a container starts (`sub_paths`)
 ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
 """
 
@@ -23,7 +23,7 @@ from podling.node.kubelet.volumes import node_mounts, sub_paths, volume_files, v
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
 READ_LIMIT = 1 << 20
-"""Characters."""
+"""The most characters that are read from a file in a volume."""
 PROPAGATIONS = {
     "HostToContainer": cri.PROPAGATION_HOST_TO_CONTAINER,
     "Bidirectional": cri.PROPAGATION_BIDIRECTIONAL,
@@ -31,17 +31,17 @@ PROPAGATIONS = {
 
 
 class Volumes:
-    """Makes and removes what is below `root`. Its calls block, for as long as small files take."""
+    """Creates and removes the pod volumes below `root`. Calls block briefly on small files."""
 
     def __init__(self, root: Path, directories: NodeDirectories) -> None:
         self._root = root / "pods"
         self._directories = directories
 
     def set_up(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
-        """Make all volumes of the pod be there and current.
+        """Create or update all volumes of a pod.
 
-        VolumeError names the first that is missing, or that a pod may not have. The others are
-        updated all the same: a ConfigMap that was deleted must not let a token expire.
+        Raises VolumeError for the first that is missing or forbidden. The others are still updated,
+        so that a deleted ConfigMap does not let a token expire.
         """
         self._root.mkdir(mode=0o750, parents=True, exist_ok=True)
         failures = []
@@ -58,11 +58,11 @@ class Volumes:
     def mounts(
         self, pod: Object, spec: Object, environment: Mapping[str, str], *, pin: bool = True
     ) -> Iterator[list[cri.Mount]]:
-        """The mounts of container `spec`, which must be started before the block ends.
+        """Yield the CRI mounts of container `spec`, which must be started inside the context.
 
-        One for each of its volumeMounts, in their order, then those that complete /var/log.
-        Its volumes have been set up. Not `pin`: the container has no mount namespace, and goes on
-        using the paths. Raises MissingReferenceError.
+        There is one for each volumeMount, in order, followed by those that complete /var/log. The
+        volumes must be set up already. Pass `pin` as False for a container without a mount
+        namespace, which keeps using the host paths. Raises MissingReferenceError.
         """
         places = self._root / meta.uid(pod) / "volume-subpaths" / spec["name"]
         with contextlib.ExitStack() as stack:
@@ -150,7 +150,7 @@ class Volumes:
         return self._root / uid / "volumes" / name
 
     def _mount(self, pod: Object, entry: Object) -> cri.Mount:
-        """Of the whole volume."""
+        """Return the CRI mount for a volumeMount, ignoring its subPath."""
         volume = _volume(pod, entry["name"])
         mount = cri.Mount(
             container_path=os.path.join("/", entry["mountPath"]),
@@ -176,9 +176,9 @@ def _volume(pod: Object, name: str) -> Object:
 
 
 def _protect_logs(mount: cri.Mount, sub_path: str, logs: Path) -> list[cri.Mount]:
-    """Change a mount of the node's logs as `log_directory` describes; returns those to add.
+    """Adjust a mount of the node's logs as `log_directory` describes, and return mounts to add.
 
-    The machine's own /var/log is mounted as it is, as upstream.
+    The machine's own /var/log is mounted unchanged, as upstream.
     """
     source, kept = Path(mount.host_path, sub_path), (log_directory.PODS, log_directory.CONTAINERS)
     if not source.is_relative_to(logs) or logs == Path(log_directory.HOST):
@@ -204,7 +204,9 @@ def _protect_logs(mount: cri.Mount, sub_path: str, logs: Path) -> list[cri.Mount
 
 
 def _make_mount_points(outer: cri.Mount, mounts: list[cri.Mount]) -> None:
-    """For the volumes that are mounted inside a read-only one, where the runtime cannot."""
+    """Create the mount points for volumes nested in a read-only one, which the runtime cannot
+    do.
+    """
     for inner in mounts:
         below = os.path.relpath(inner.container_path, outer.container_path)
         point = Path(outer.host_path, below)

@@ -1,4 +1,4 @@
-"""The sockets that wait for clients (sock_diag(7)): what `ss -lntu` shows. Needs no privilege."""
+"""Lists listening sockets with sock_diag(7), like `ss -lntu`. Needs no privileges."""
 
 import contextlib
 import socket
@@ -14,7 +14,7 @@ _MAPPED = bytes(10) + b"\xff\xff"
 
 
 def listening() -> Iterator[tuple[str, int, str, int]]:
-    """IPv4 address, port, protocol and inode of each; all addresses of IPv6 count as 0.0.0.0."""
+    """Yield the IPv4 address, port, protocol and inode of each listener; `::` counts as 0.0.0.0."""
     with netlink.connect(netlink.SOCK_DIAG) as connection:
         for protocol, (number, states) in _STATES.items():
             for family in (socket.AF_INET, socket.AF_INET6):
@@ -40,7 +40,10 @@ def listening() -> Iterator[tuple[str, int, str, int]]:
 
 
 def _from_proc(protocol: str, family: int, states: int) -> Iterator[tuple[bytes, int, int]]:
-    """Slower, as it has all connections too; addresses are 32-bit words in native byte order."""
+    """Read listeners from /proc/net, which is slower because it lists all connections too.
+
+    Its addresses are 32-bit words in native byte order.
+    """
     path = f"/proc/net/{protocol.lower()}{'6' if family == socket.AF_INET6 else ''}"
     with contextlib.suppress(FileNotFoundError), open(path) as table:
         for row in map(str.split, table.readlines()[1:]):

@@ -33,7 +33,9 @@ class Namespace:
 
     @property
     def path(self) -> str:
-        """Where other processes can open it, until it is closed here."""
+        """The /proc path by which other processes can open the namespace, until it is closed
+        here.
+        """
         return f"/proc/{os.getpid()}/fd/{self.descriptor}"
 
     @property
@@ -42,7 +44,9 @@ class Namespace:
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
-        """Never await inside: other tasks would run in the namespace."""
+        """Enter the namespace in this thread. Never await inside, or other tasks would run in
+        it.
+        """
         with _returning():
             _enter(self.descriptor)
             yield
@@ -52,7 +56,7 @@ class Namespace:
 
 
 def set_sysctls(values: Mapping[str, object]) -> None:
-    """Of the current namespace, by path below /proc/sys/net; those the kernel lacks are skipped."""
+    """Set sysctls of the current namespace by path below /proc/sys/net, skipping unknown ones."""
     for name, value in values.items():
         with contextlib.suppress(FileNotFoundError):
             Path("/proc/sys/net", name).write_text(str(value))

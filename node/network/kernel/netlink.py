@@ -1,4 +1,4 @@
-"""Requests and replies of netlink(7). Numbers: linux/netlink.h."""
+"""Sends netlink(7) requests and parses their replies. The constants are from linux/netlink.h."""
 
 import os
 import socket
@@ -18,7 +18,7 @@ _REPLY_MAX = 1 << 16
 
 
 class Message(NamedTuple):
-    """One request."""
+    """One netlink request."""
 
     type: int
     flags: int
@@ -31,7 +31,7 @@ def connect(protocol: int) -> socket.socket:
 
 
 def request(connection: socket.socket, what: str, *messages: Message) -> list[bytes]:
-    """The payloads of the replies. Raises OSError, whose text begins with `what`.
+    """Send messages and return the reply payloads. Raises OSError with a text starting with `what`.
 
     The kernel queues its replies within our own system calls, so there is never one to wait for.
     """
@@ -49,7 +49,7 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
 
 
 def attribute(kind: int, value: bytes | str | int) -> bytes:
-    """An integer has 32 bits in the machine's byte order."""
+    """Encode a netlink attribute. An integer takes 32 bits in native byte order."""
     if isinstance(value, str):
         value = os.fsencode(value) + b"\0"
     elif isinstance(value, int):

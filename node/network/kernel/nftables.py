@@ -1,6 +1,6 @@
-"""Tables of nftables for IPv4: what `nft` does. Numbers: linux/netfilter/nf_tables.h.
+"""Writes IPv4 nftables tables over netlink, like `nft`. Constants: linux/netfilter/nf_tables.h.
 
-A rule is the concatenation of its matches and statements, each named here with nft(8)'s words.
+A rule is the concatenation of its matches and statements, each named here as in nft(8).
 """
 
 import socket
@@ -73,7 +73,7 @@ def udp_dport(port: int) -> bytes:
 
 
 def udp_payload_length(length: int) -> bytes:
-    """After `udp_dport`, which checks the protocol."""
+    """Match a UDP payload length. Use it after `udp_dport`, which checks the protocol."""
     load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 4, 2)
     return load + _equals((8 + length).to_bytes(2))
 
@@ -102,7 +102,7 @@ def notrack() -> bytes:
 
 
 def reassemble() -> bytes:
-    """`notrack ct state 0`: to mention conntrack has fragments reassembled; nothing is tracked."""
+    """Return `notrack ct state 0`, which makes the kernel reassemble fragments without tracking."""
     return notrack() + _expression("ct", _REGISTER, 0) + _equals(bytes(4))
 
 
@@ -154,7 +154,9 @@ def _expression(name: str, *values: int | bytes | None) -> bytes:
 
 
 def _fields(*values: int | str | bytes | None) -> bytes:
-    """Attributes in the order of the header's enum, from 1; None leaves one out, bytes nest."""
+    """Encode attributes numbered from 1 in the header's order. None is skipped; bytes are
+    nested.
+    """
     encoded = b""
     for kind, value in enumerate(values, 1):
         if isinstance(value, bytes):

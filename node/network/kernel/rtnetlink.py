@@ -1,6 +1,6 @@
-"""Links, addresses, routes and neighbours of IPv4 (rtnetlink(7)): what `ip` does.
+"""Configures IPv4 links, addresses, routes and neighbors over rtnetlink(7), like `ip`.
 
-Numbers: linux/rtnetlink.h, if_link.h, if_addr.h, neighbour.h, fib_rules.h.
+The constants are from linux/rtnetlink.h, if_link.h, if_addr.h, neighbour.h and fib_rules.h.
 """
 
 import contextlib
@@ -43,7 +43,9 @@ _NEW, _PUT = netlink.CREATE | netlink.EXCLUSIVE, netlink.CREATE | netlink.REPLAC
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """A network interface; `index` and `alias` are only read."""
+    """A network interface. `index` and `alias` are reported by the kernel, and ignored on
+    creation.
+    """
 
     name: str
     mac: bytes
@@ -57,21 +59,21 @@ class Route:
     destination: IPv4Network
     link: int
     gateway: IPv4Address | None = None
-    """Taken to be on the link, whatever its address."""
+    """The next hop, which is assumed to be on the link whatever its address."""
     source: IPv4Address | None = None
     table: int = MAIN_TABLE
     local: bool = False
-    """All of `destination` is this machine's own, as 127.0.0.0/8 is."""
+    """Whether all addresses in `destination` are local to this machine, as 127.0.0.0/8 is."""
     metric: int = 0
 
 
 def mac_of(address: IPv4Address) -> bytes:
-    """A locally administered MAC address that all can compute, so that none needs ARP."""
+    """Derive a locally administered MAC address from an IP address, so that ARP is not needed."""
     return b"\x0a\x58" + address.packed
 
 
 class RouteSocket:
-    """Configures the network namespace in which it was made."""
+    """A netlink socket that configures the network namespace in which it was created."""
 
     def __init__(self) -> None:
         self._socket = netlink.connect(netlink.ROUTE)
@@ -80,7 +82,7 @@ class RouteSocket:
         self._socket.close()
 
     def link(self, which: str | int) -> Link:
-        """By name or index."""
+        """Look up a link by name or index."""
         by_name = _LINK.pack(0, 0, 0) + attribute(_IFLA_IFNAME, which)
         payload = by_name if isinstance(which, str) else _LINK.pack(which, 0, 0)
         (reply,) = self._request(f"find link {which}", _GETLINK, 0, payload)
@@ -105,13 +107,13 @@ class RouteSocket:
         self._add_link(link, "bridge", b"")
 
     def add_veth(self, link: Link, peer: Link, namespace: Namespace) -> None:
-        """`peer` is made in `namespace`."""
+        """Create a veth pair, with `peer` in `namespace`."""
         self._add_link(link, "veth", attribute(_VETH_PEER, _link(peer, namespace)))
 
     def add_vxlan(
         self, link: Link, namespace: Namespace, vni: int, local: IPv4Address, port: int
     ) -> None:
-        """The link is made in `namespace`; its UDP socket stays here."""
+        """Create a VXLAN link in `namespace`, with its UDP socket in the current namespace."""
         options = (
             attribute(_VXLAN_ID, vni)
             + attribute(_VXLAN_LOCAL, local.packed)
@@ -128,7 +130,7 @@ class RouteSocket:
         return self.link(name).index
 
     def delete_link(self, link: Link) -> None:
-        """One that is gone is no error. Takes tens of milliseconds."""
+        """Delete a link if it exists. This takes tens of milliseconds."""
         try:
             self._request(f"delete link {link.name}", _DELLINK, 0, _LINK.pack(link.index, 0, 0))
         except OSError as error:
@@ -136,17 +138,17 @@ class RouteSocket:
                 raise
 
     def put_address(self, link: int, address: IPv4Interface) -> None:
-        """Without a route to the address's network."""
+        """Add an address to a link, without a route to the address's network."""
         payload = struct.pack("=BBxxi", socket.AF_INET, address.network.prefixlen, link)
         payload += attribute(_IFA_LOCAL, address.ip.packed) + attribute(_IFA_FLAGS, _NOPREFIXROUTE)
         self._request(f"add address {address}", _NEWADDR, _PUT, payload)
 
     def put_route(self, route: Route) -> None:
-        """Add it, or replace the one with its destination and table."""
+        """Add a route, or replace the one with the same destination and table."""
         self._request(f"add a route to {route.destination}", _NEWROUTE, _PUT, _route(route))
 
     def delete_route(self, route: Route) -> None:
-        """One that is gone is no error; what `route` leaves out matches anything."""
+        """Delete a route if it exists. Fields that `route` leaves out match anything."""
         with contextlib.suppress(ProcessLookupError):  # ESRCH
             self._request(
                 f"delete the route to {route.destination}",
@@ -156,13 +158,13 @@ class RouteSocket:
             )
 
     def routes(self) -> list[Route]:
-        """Of all tables."""
+        """Return the IPv4 routes of all routing tables."""
         payload = _ROUTE.pack(socket.AF_INET, 0, 0, 0, 0, 0, 0)
         replies = self._request("list routes", _GETROUTE, netlink.DUMP, payload)
         return [_read_route(reply) for reply in replies]
 
     def route_to(self, address: IPv4Address) -> Route:
-        """The way that a packet would take."""
+        """Return the route that a packet to `address` would take."""
         payload = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0)
         payload += attribute(_RTA_DST, address.packed)
         return _read_route(self._request(f"find a route to {address}", _GETROUTE, 0, payload)[0])
@@ -173,7 +175,7 @@ class RouteSocket:
         self._request("add a routing rule", _NEWRULE, _NEW, payload + attribute(_FRA_FWMARK, mark))
 
     def put_neighbour(self, link: int, address: IPv4Address) -> None:
-        """A permanent ARP entry with `mac_of(address)`."""
+        """Add a permanent ARP entry that maps an address to `mac_of(address)`."""
         self._put_entry(_NEIGHBOUR.pack(socket.AF_INET, link, _PERMANENT, 0), address)
 
     def put_bridge_entry(self, port: int, address: IPv4Address) -> None:

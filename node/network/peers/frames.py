@@ -1,4 +1,4 @@
-"""What two nodes say on a link, inside TLS. Pure.
+"""The frames that two nodes exchange on a link, inside TLS. Pure.
 
 A frame is its type (1 byte), a stream's number and the payload's length (4 each), and the payload.
 Frames of an unknown type are skipped, so that nodes of two versions work together.
@@ -22,21 +22,21 @@ Listener = tuple[str, int, str]
 class Type(enum.IntEnum):
     PING = 0
     LISTENERS = 1
-    """All sockets on which the sender's pods listen."""
+    """Announces all sockets on which the sender's pods listen."""
     OPEN = 2
-    """A new stream: source and destination. The node that dialled uses odd numbers."""
+    """Opens a stream, with its source and destination. The node that dialed uses odd numbers."""
     DATA = 3
     END = 4
     """The sender has no more data; the other direction stays open."""
     RESET = 5
     CREDIT = 6
-    """The number of further bytes that the stream may send, in 4 bytes."""
+    """Grants the stream more bytes to send; the payload is the number, in 4 bytes."""
     DATAGRAM = 7
-    """Source, destination, data."""
+    """Carries a UDP datagram: its source, its destination and the data."""
 
 
 class Decoder:
-    """Bytes in, frames out."""
+    """Splits a byte stream into frames."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -76,7 +76,7 @@ def pack_listeners(listeners: Iterable[Listener]) -> bytes:
 
 
 def unpack_listeners(payload: bytearray) -> set[Listener]:
-    """Raises struct.error."""
+    """Decode the payload of a LISTENERS frame. Raises struct.error."""
     return {
         (str(IPv4Address(address)), port, protocol.decode())
         for address, port, protocol in _LISTENER.iter_unpack(payload)

@@ -1,8 +1,8 @@
 """One TLS connection between two nodes, which carries all traffic between their pods.
 
-The caller's identity travels as its pod address. The peer's certificate names its Node, that Node
-has a pod range, and only sources in that range are accepted; the called pod sees that source. The
-peer reaches only sockets that were announced to it, so nothing else of this machine's loopback.
+A caller is identified by its pod IP. The peer's certificate names its Node, and only sources in
+that Node's pod CIDR are accepted; the called pod sees that source. The peer can reach only the
+sockets that were announced to it, and nothing else on this machine's loopback.
 """
 
 import asyncio
@@ -30,18 +30,18 @@ log = logging.getLogger(__name__)
 
 PING_SECONDS = 1.0
 PINGS_MISSED = 8
-"""Then the link ends, and with it its mirrors: Services go to the endpoints that are left."""
+"""The missed pings after which a link and its mirrors close, so Services use other endpoints."""
 UDP_CLIENTS_MAX = 4096
 LISTENERS_MAX = 8192
 STREAMS_MAX = 16384
-"""Each takes a descriptor of the agent, which its kubelet needs, too."""
+"""The most streams on one link. Each uses a file descriptor, which the kubelet needs too."""
 UNREAD_FRAMES_MAX = 100_000
-"""Sent while the link is congested; more means that the peer only writes."""
+"""The most frames sent on a congested link; more mean that the peer writes but never reads."""
 
 
 @dataclass(frozen=True, slots=True)
 class LinkDependencies:
-    """What the links of a node share."""
+    """The node's identity, settings and callbacks, which all of its links share."""
 
     own: Peer
     revoked_groups: Set[str]
@@ -53,7 +53,7 @@ class LinkDependencies:
 
 
 class Link(asyncio.Protocol):
-    """Either end."""
+    """One end of a TLS link to a peer node."""
 
     _transport: asyncio.Transport
 
@@ -72,14 +72,16 @@ class Link(asyncio.Protocol):
         self._streams: dict[int, Stream] = {}
         self._numbers = itertools.count(1 if node.own.name < peer.name else 2, 2)
         self._udp_clients: OrderedDict[Address, Address] = OrderedDict()
-        """Those that may get replies: as the peer knows them -> as they are."""
+        """The UDP clients that may get replies: their address as the peer knows it, to their real
+        one.
+        """
         self._silence = 0
         self._closed = asyncio.Event()
         self._tasks = TaskSet(f"link-{peer.name}")
         self.authenticated = False
 
     async def run(self) -> None:
-        """Keep it alive; returns when it has ended. To cancel this ends it."""
+        """Keep the link alive with pings until it ends. Canceling this closes the link."""
         self._tasks.spawn(self._ping(), name="ping")
         try:
             await self._closed.wait()
@@ -216,7 +218,9 @@ class Link(asyncio.Protocol):
             self._mirrors.send(data, source, self._udp_clients.get(destination, destination))
 
     def _identity(self, source: Address) -> Address:
-        """A caller that is no pod has the node's address in its pod range."""
+        """Return the source to show the peer; a caller that is not a pod gets the node's
+        address.
+        """
         pods = self._node.own.pods
         return source if IPv4Address(source[0]) in pods else (str(pods[1]), source[1])
 

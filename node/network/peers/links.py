@@ -1,4 +1,4 @@
-"""Pods of other machines without root: a `Link` to each peer. The lower name dials."""
+"""Connects pods across machines without root, by a `Link` to each peer. The lower name dials."""
 
 import asyncio
 import functools
@@ -27,9 +27,9 @@ log = logging.getLogger(__name__)
 
 ANY = "0.0.0.0"
 SCAN_SECONDS = 0.1
-"""A server of a pod can be reached from other machines this long after it listens, at most."""
+"""Seconds between scans for new listeners: the longest delay until peers can reach one."""
 EXTRA_SCANS = 20
-"""Between two regular ones, for pods that have just begun to listen."""
+"""The most extra scans between two regular ones, for pods that have just begun to listen."""
 HANDSHAKE_SECONDS = 5.0
 NOT_REDIRECTED = (
     "this machine does not let Podling redirect the sockets of pods (seccomp notification, "
@@ -39,13 +39,13 @@ NOT_REDIRECTED = (
 
 
 class NodeCredentials(NamedTuple):
-    """PEM files; read for each connection, as certificates rotate."""
+    """The node's PEM files, which are reread for each connection because certificates rotate."""
 
     certificate: Path
     key: Path
     authority: Path
     revoked_groups: Set[str] = frozenset()
-    """Of removed machines: their successors may have the same name and address."""
+    """The certificate groups of removed machines, whose successors may reuse name and address."""
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
@@ -58,7 +58,7 @@ class NodeCredentials(NamedTuple):
 
 
 def read_endpoints(endpoint_slice: Object) -> list[Listener]:
-    """Where an EndpointSlice expects servers."""
+    """Return the addresses and ports at which an EndpointSlice expects servers."""
     return [
         (address, port["port"], port.get("protocol") or "TCP")
         for port in endpoint_slice.get("ports") or ()
@@ -71,16 +71,18 @@ def read_endpoints(endpoint_slice: Object) -> list[Listener]:
 def pod_listeners(
     pods: IPv4Network, sockets: Collection[Listener], endpoints: Iterable[Listener]
 ) -> frozenset[Listener]:
-    """Which of the machine's listening `sockets` are those of pods.
+    """Return those of the machine's listening `sockets` that belong to pods.
 
-    Where a bind to 0.0.0.0 cannot be redirected, only a Service's `endpoints` tell whose it is.
+    If a bind to 0.0.0.0 cannot be redirected, only a Service's `endpoints` reveal its pod.
     """
     wildcards = (one for one in endpoints if (ANY, *one[1:]) in sockets)
     return frozenset(one for one in (*sockets, *wildcards) if IPv4Address(one[0]) in pods)
 
 
 def within_limit(listeners: frozenset[Listener]) -> frozenset[Listener]:
-    """As many as a peer accepts; the pods that have the most lose some."""
+    """Trim listeners to the number that a peer accepts, dropping those of the pods with the
+    most.
+    """
     counts = Counter(address for address, _, _ in listeners)
     return frozenset(sorted(listeners, key=lambda one: (counts[one[0]], one))[:LISTENERS_MAX])
 
@@ -95,7 +97,7 @@ class Links:
         self, credentials: NodeCredentials, informers: InformerFactory, records: ListenRecords
     ) -> None:
         self.moved_ports: dict[Listener, int] = {}
-        """The ports of mirrors that could not have their own."""
+        """The substitute ports of mirrors that could not bind their own."""
         self._records = records
         self._latest_listen = ""
         self._extra_scans = 0
@@ -104,7 +106,7 @@ class Links:
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
         self._endpoints = functools.cache(self._read_endpoints)
         self._peers: dict[str, Peer] = {}
-        """By address."""
+        """The peers, by address."""
         self._links: dict[Peer, Link] = {}
         self._tasks = TaskSet("links")
         self._listener: socket.socket | None = None
@@ -205,7 +207,9 @@ class Links:
                 self._announce()
 
     def _announce_new(self) -> None:
-        """A pod may be about to send the number of a port that it has just opened, as FTP does."""
+        """Scan for listeners early, since a pod may be about to send a new port's number, as FTP
+        does.
+        """
         if self._extra_scans < EXTRA_SCANS and self._records.latest != self._latest_listen:
             self._extra_scans += 1
             self._announce()

@@ -1,4 +1,4 @@
-"""Sockets of this machine that stand for those of a peer's pods, at the same addresses.
+"""Mirrors: local sockets that stand in for those of a peer's pods, at the same addresses.
 
 In loopback mode the peer's pod range is local here too, and otherwise unused. So whatever connects
 to a pod of the peer (a pod, a proxy, the API server, curl) arrives at a mirror, and is refused
@@ -19,7 +19,7 @@ from podling.node.network.peers.frames import Address, Listener
 
 
 class Mirrors:
-    """Those of one link."""
+    """The mirror sockets of one link."""
 
     def __init__(
         self,
@@ -29,9 +29,10 @@ class Mirrors:
         *,
         move_all: bool,
     ) -> None:
-        """Both are called with what has arrived, its source and its destination.
+        """Both callbacks get what has arrived, with its source and its destination.
 
-        `move_all`: this node's pods bind all addresses, and a mirror would block their ports.
+        `move_all` moves every mirror to another port, because this node's pods bind all addresses
+        and a mirror would block them.
         """
         self._moved_ports = moved_ports
         self._move_all = move_all
@@ -41,10 +42,12 @@ class Mirrors:
         self._announced: set[Listener] = set()
         self._servers: dict[Listener, socket.socket] = {}
         self._clients: OrderedDict[Listener, socket.socket] = OrderedDict()
-        """UDP sockets that the peer has sent from without announcing them, in order of use."""
+        """The UDP sockets for the peer's unannounced source addresses, in order of use."""
 
     def replace(self, announced: set[Listener]) -> dict[Listener, OSError]:
-        """Mirror these; returns the new ones that could not be bound at their own port."""
+        """Mirror exactly these listeners, and return the new ones that could not get their own
+        port.
+        """
         failed = {}
         for listener in self._servers.keys() - announced:
             self._close(self._servers.pop(listener))

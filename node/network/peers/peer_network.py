@@ -1,4 +1,4 @@
-"""Node objects -> the peers that this node is connected with."""
+"""Follows the Node objects, and connects this node with each peer on another machine."""
 
 import asyncio
 import logging
@@ -18,14 +18,14 @@ log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 1.0
 PATIENCE = 10
-"""Failed attempts to reach a peer after which an Event says so: it may just be starting."""
+"""Failed attempts to reach a peer before an Event is recorded; it may just be starting."""
 
 #: Called with reason and message of a Warning Event about this node.
 OnProblem = Callable[[str, str], None]
 
 
 class Peer(NamedTuple):
-    """A node, this one included."""
+    """The name, address and pod CIDR of a node, which may be this one."""
 
     name: str
     address: IPv4Address
@@ -35,12 +35,14 @@ class Peer(NamedTuple):
 
 
 class Members(Protocol):
-    """The machines that have joined. A Node alone proves nothing: its kubelet writes it."""
+    """The machines that have joined the cluster. A Node is no proof, since its kubelet writes
+    it.
+    """
 
     nodes: set[tuple[str, str]]
-    """Name and address of each."""
+    """The name and address of each joined node."""
     subscribers: list[Callable[[], None]]
-    """Called after each change."""
+    """The callbacks to call after each change."""
 
 
 class Backend(Protocol):
@@ -49,16 +51,19 @@ class Backend(Protocol):
     async def start(self, own: Peer, on_problem: OnProblem) -> None: ...
 
     def set_peers(self, peers: list[Peer]) -> None:
-        """Admit these, and forget all others."""
+        """Allow traffic from exactly these peers."""
 
     async def connect(self, peer: Peer) -> None:
-        """Set up the way to one of them; returns when it is time to be called again."""
+        """Connect to one peer, and return when this should be called again."""
 
     async def stop(self) -> None: ...
 
 
 def read_node(node: Object) -> Peer | None:
-    """None while it lacks an InternalIP or a pod range of IPv4. Raises ValueError."""
+    """Return a Node as a peer, or None while it lacks an IPv4 InternalIP or pod CIDR.
+
+    Raises ValueError.
+    """
     reported = (node.get("status") or {}).get("addresses") or ()
     addresses = [one["address"] for one in reported if one["type"] == "InternalIP"]
     ranges = (node.get("spec") or {}).get("podCIDRs") or ()
@@ -71,7 +76,7 @@ def read_node(node: Object) -> Peer | None:
 
 
 def plan_peers(own: Peer, others: Iterable[Peer]) -> tuple[list[Peer], list[str]]:
-    """The peers, and a message for each node that cannot be one as its pod range overlaps.
+    """Return the usable peers, and a message for each node whose pod CIDR overlaps another's.
 
     The older Node keeps a range, so that a node cannot take another's by registering again.
     """
@@ -89,7 +94,7 @@ def plan_peers(own: Peer, others: Iterable[Peer]) -> tuple[list[Peer], list[str]
 
 
 class PeerNetwork:
-    """Component: keeps a task for each node of another machine."""
+    """The component that keeps one connection task for each node on another machine."""
 
     name = "peer-network"
 

@@ -1,11 +1,11 @@
-"""Pods of other machines through the kernel: VXLAN, or a plain route where one works.
+"""Connects pods across machines through the kernel: by VXLAN, or a plain route where one works.
 
-Every peer begins with VXLAN. That two machines share a link does not mean that it carries pods'
-addresses: most clouds drop them. So only the network address (.0) of each pod range is routed
-directly at first, and the whole range follows once a TCP handshake between two of them succeeds.
+Every peer starts with VXLAN. Machines that share a link may still not be able to send pod addresses
+over it, since most clouds drop them. So at first only the network address (.0) of each pod CIDR is
+routed directly, and the whole range follows once a TCP handshake between two of them succeeds.
 
-Routes outlast the agent. Those through the machine's own links have an address of the router's link
-as their source, so the kernel removes them with it.
+Routes outlast the node process. Those through the machine's own links use an address of the
+router's link as their source, so the kernel removes them with that link.
 """
 
 import asyncio
@@ -82,7 +82,7 @@ class Routes:
         await asyncio.sleep(RECHECK_SECONDS)
 
     def _probed(self, _: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """The handshake has proved both directions, so both ends switch at the same time."""
+        """Switch to a direct route on an incoming probe, whose handshake proves both directions."""
         caller = writer.get_extra_info("peername") or ("",)
         writer.close()
         for peer in self._neighbours:
@@ -90,7 +90,7 @@ class Routes:
                 self._use_link(peer)
 
     def _shared_link(self, peer: Peer) -> int:
-        """0: there is none."""
+        """Return the index of the link that the peer is directly on, or 0 if there is none."""
         with contextlib.suppress(OSError):
             route = self._router.host.route_to(peer.address)
             return 0 if route.gateway else route.link

@@ -12,11 +12,13 @@ from podling.aiokit.relay.tcp import reset
 from podling.node.network.peers.frames import PAYLOAD_MAX, Type
 
 WINDOW = 2 * 1024 * 1024
-"""Bytes under way: a gigabit a second at 12 ms. A sender may exceed it by its last read."""
+"""The flow control window in bytes, enough for 1 Gbit/s at 12 ms. A sender may exceed it by one
+read.
+"""
 
 
 class Stream(asyncio.Protocol):
-    """Frames may arrive before the local connection is made."""
+    """The local end of a stream. Frames may arrive before the local connection is made."""
 
     def __init__(self, send: Callable[[Type, bytes], None], ended: Callable[[], object]) -> None:
         self._send = send
@@ -31,7 +33,7 @@ class Stream(asyncio.Protocol):
         self._local_end = self._remote_end = self._aborted = False
 
     def receive(self, kind: int, payload: bytearray) -> None:
-        """A frame from the peer. Raises ValueError if that ignores the window."""
+        """Handle a frame from the peer. Raises ValueError if the peer exceeds the window."""
         if kind == Type.DATA:
             self._owed += len(payload)
             if self._owed > WINDOW + PAYLOAD_MAX or self._remote_end:
@@ -87,7 +89,9 @@ class Stream(asyncio.Protocol):
         self._grant()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Also for a connection that could not be made."""
+        """Reset the stream unless it ended cleanly. Also called if the connection was never
+        made.
+        """
         if not self._aborted and not (self._local_end and self._remote_end):
             self._send(Type.RESET, b"")
         self._transport = None

@@ -12,16 +12,16 @@ CONTROLLERS = ("cpu", "memory", "pids")
 CORE = "cgroup"
 """The prefix of the files that belong to no controller."""
 OPTIONAL = ("memory.memsw.limit_in_bytes", "memory.swap.max")
-"""Missing where the kernel does not account for swap."""
+"""The files that are missing if the kernel does not account for swap."""
 
 
 class Cgroup:
-    """A handle: it keeps no state, and the cgroup need not exist."""
+    """A stateless handle on a cgroup, which need not exist."""
 
     def __init__(self, directories: Mapping[str, str]) -> None:
-        """`directories`: by controller and for CORE; in v2 they are all the same.
+        """`directories` has the path for each controller and for CORE; in v2 they are all the same.
 
-        Without any it stands for no cgroup: it limits nothing and holds no process.
+        Without any, the handle stands for no cgroup: it limits nothing and holds no process.
         """
         self.directories = dict(directories)
         self.unified = "cpuacct" not in directories
@@ -36,11 +36,14 @@ class Cgroup:
 
     @property
     def controllers(self) -> list[str]:
-        """Those that enforce limits here."""
+        """The controllers that enforce limits in this cgroup."""
         return [name for name in CONTROLLERS if name in self.directories]
 
     def create(self, limits: Limits, *, leaf: bool) -> None:
-        """Only a `leaf` can hold processes. It may exist; its parent must. Raises OSError."""
+        """Create the cgroup, if it is missing, below its existing parent. Raises OSError.
+
+        Only a `leaf` can hold processes.
+        """
         for directory in self._distinct:
             with contextlib.suppress(FileExistsError):
                 os.mkdir(directory, 0o755)
@@ -54,21 +57,27 @@ class Cgroup:
                 self.write(*setting)
 
     def enable_controllers(self) -> None:
-        """For its children, in v2. Raises OSError, EBUSY if it holds processes itself."""
+        """Enable the v2 controllers for child cgroups. Raises OSError, EBUSY if it holds
+        processes.
+        """
         names = self.directories.keys() - {CORE}
         self.write("cgroup.subtree_control", " ".join(f"+{name}" for name in names))
 
     def update(self, limits: Limits) -> None:
-        """Raises OSError, in v1 also if more memory is in use than the new limit."""
+        """Apply new limits. Raises OSError, in v1 also if more memory is in use than the new
+        limit.
+        """
         for setting in self._files.settings(limits):
             self.write(*setting)
 
     def open_for_joining(self) -> list[int]:
-        """A process with one thread joins by writing `0` to each descriptor. Raises OSError."""
+        """Open the files by which a single-threaded process joins, writing `0` to each. Raises
+        OSError.
+        """
         return [os.open(f"{path}/{self._files.JOIN}", os.O_WRONLY) for path in self._distinct]
 
     def usage(self) -> Usage:
-        """Zeros for what is not accounted for here, and if the cgroup is gone."""
+        """Return the cgroup's usage, with zeros for what is not accounted or if it is gone."""
         used: Usage = self._files.usage(self.read)
         return used
 
@@ -76,7 +85,7 @@ class Cgroup:
         return keyed(self.read(self._files.OOM_EVENTS)).get("oom_kill", 0)
 
     def processes(self) -> list[int]:
-        """The ids of those that live in it or below it."""
+        """Return the PIDs of the processes in this cgroup and its descendants."""
         if not self:
             return []
         below = _bottom_up(self.directories[CORE])
@@ -84,7 +93,9 @@ class Cgroup:
         return [pid for pid in found if pid]  # 0 stands for one in a foreign PID namespace.
 
     def kill(self) -> bool:
-        """SIGKILL all in it and below it; whether there was any. Nothing can fork there after."""
+        """SIGKILL all processes in and below the cgroup, block forks, and return whether any
+        existed.
+        """
         if not self.processes():
             return False
         # `cgroup.kill` is there in v2 since Linux 5.14.
@@ -99,7 +110,7 @@ class Cgroup:
         return True
 
     def remove(self) -> bool:
-        """Remove it with all below it; False if processes keep a part of it."""
+        """Remove the cgroup and its descendants. Returns False if processes keep a part of it."""
         for directory in self._distinct:
             for path in _bottom_up(directory):
                 with contextlib.suppress(OSError):

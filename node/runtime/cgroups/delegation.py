@@ -1,14 +1,14 @@
-"""Finding the place where this process may make cgroups (https://systemd.io/CGROUP_DELEGATION).
+"""Finds a cgroup below which this process may create others (https://systemd.io/CGROUP_DELEGATION).
 
-The first that applies:
+The first case that applies is used:
 
-1. v1 or hybrid, with write access: below its own cgroups, whose limits so hold for pods, too.
-2. v2 under systemd, in a unit without `Delegate=yes`: in a transient scope that has it, from the
-   system's manager for root and from the user's for others.
-3. v2, in a delegated unit or at the top of the tree (of a container): there. The processes move to
-   a leaf first, as the kernel allows controllers only below a cgroup that holds none.
-4. v2, with write access and no more: below its own, without controllers. That ends all processes
-   of a container and counts CPU time, but limits nothing.
+1. v1 or hybrid, with write access: its own cgroups, whose limits then apply to pods too.
+2. v2 under systemd, in a unit without `Delegate=yes`: a new transient scope that has it, from
+   the system's manager for root and from the user's for others.
+3. v2, in a delegated unit or at the top of a container's tree: that cgroup. Its processes move
+   to a leaf first, because the kernel allows controllers only below a cgroup without processes.
+4. v2, with only write access: its own cgroup, without controllers. That can kill all processes
+   of a container and count CPU time, but limits nothing.
 """
 
 import contextlib
@@ -28,9 +28,10 @@ POLL_SECONDS = 0.005
 
 
 def find_parent(name: str) -> Cgroup:
-    """The cgroup to make a node's in; `name` is unique. May move this process, and block.
+    """Return the parent for a node's cgroup; `name` must be unique. May move this process, and
+    block.
 
-    Raises OSError with the reason why there is none.
+    Raises OSError with the reason if there is none.
     """
     own = _own()
     v1 = {key: own[key] for key in (*CONTROLLERS, "cpuacct") if _writable(own.get(key))}
@@ -53,15 +54,16 @@ def find_parent(name: str) -> Cgroup:
 
 
 def node_limits() -> Limits:
-    """Of all pods together: the weight of all cores, and half of the machine's process ids."""
+    """Return the limits of all pods together: the weight of all cores, and half of the PIDs."""
     tasks = min(int(Path("/proc/sys/kernel", n).read_text()) for n in ("pid_max", "threads-max"))
     return Limits(cpu_shares=1024 * (os.cpu_count() or 1), pids=tasks // 2)
 
 
 def own_directories(mountinfo: str, membership: str) -> dict[str, str]:
-    """A process's cgroups by v1 controller and for UNIFIED, as far as they are mounted.
+    """Return a process's mounted cgroup directories, by v1 controller and for UNIFIED.
 
-    From the texts of its `mountinfo` and `cgroup` in /proc (proc(5), cgroups(7)).
+    The arguments are the texts of its `mountinfo` and `cgroup` files in /proc (proc(5),
+    cgroups(7)).
     """
     entries = (line.split(":", 2) for line in membership.splitlines())
     paths = {name: PurePath(path) for _, names, path in entries for name in names.split(",")}

@@ -5,13 +5,13 @@ from collections.abc import Callable
 from podling.node.runtime.cgroups.values import Limits, Usage, keyed
 
 JOIN = "tasks"
-"""A thread that moves only itself takes no global lock; `cgroup.procs` waits milliseconds."""
+"""The file for joining a cgroup. Unlike `cgroup.procs`, it takes no slow global lock."""
 NO_QUOTA = ("cpu.cfs_quota_us", "-1")
 OOM_EVENTS = "memory.oom_control"
 
 
 def settings(limits: Limits) -> list[tuple[str, str]]:
-    """The files to write with their texts, in this order."""
+    """Return the cgroup files and values that set these limits, in the order to write them."""
     return [
         ("cpu.shares", str(limits.cpu_shares)),
         ("cpu.cfs_period_us", str(limits.cpu_period)),
@@ -25,7 +25,7 @@ def settings(limits: Limits) -> list[tuple[str, str]]:
 
 
 def usage(read: Callable[[str], str]) -> Usage:
-    """`read` returns the text of a file, empty if there is none."""
+    """Read a cgroup's usage. `read` returns the text of a file, or "" if it is missing."""
     cpu, memory = keyed(read("cpu.stat")), keyed(read("memory.stat"))
     return Usage(
         cpu=int(read("cpuacct.usage") or 0),

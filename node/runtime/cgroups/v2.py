@@ -13,7 +13,7 @@ _IO = re.compile(r"(\d+:\d+) rbytes=(\d+) wbytes=(\d+) rios=(\d+) wios=(\d+)")
 
 
 def settings(limits: Limits) -> list[tuple[str, str]]:
-    """The files to write with their texts, in this order."""
+    """Return the cgroup files and values that set these limits, in the order to write them."""
     return [
         ("cpu.weight", str(weight(limits.cpu_shares))),
         ("cpu.max", f"{limits.cpu_quota or 'max'} {limits.cpu_period}"),
@@ -24,7 +24,7 @@ def settings(limits: Limits) -> list[tuple[str, str]]:
 
 
 def weight(shares: int) -> int:
-    """As crun and runc convert: the curve through both minimums, defaults and maximums.
+    """Convert v1 CPU shares to a v2 weight as crun and runc do, keeping min, default and max.
 
     >>> weight(2), weight(1024), weight(262144)
     (1, 100, 10000)
@@ -34,7 +34,7 @@ def weight(shares: int) -> int:
 
 
 def usage(read: Callable[[str], str]) -> Usage:
-    """`read` returns the text of a file, empty if there is none."""
+    """Read a cgroup's usage. `read` returns the text of a file, or "" if it is missing."""
     cpu, memory = keyed(read("cpu.stat")), keyed(read("memory.stat"))
     events = keyed(read(OOM_EVENTS))
     return Usage(

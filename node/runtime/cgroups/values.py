@@ -1,29 +1,29 @@
-"""What is set in a cgroup and what is read from it, whatever its version. Pure."""
+"""The limits and usage figures of a cgroup, independent of its version. Pure."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """In the units of the OCI runtime specification; 0 means no limit."""
+    """The limits of a cgroup, in the units of the OCI runtime specification; 0 means no limit."""
 
     cpu_shares: int = 1024
-    """Weight among its siblings, 2 to 262144; 1024 stands for one core."""
+    """The CPU weight among sibling cgroups, from 2 to 262144; 1024 stands for one core."""
     cpu_quota: int = 0
     """Microseconds of CPU time in each period."""
     cpu_period: int = 100_000
     memory: int = 0
-    """Bytes."""
+    """The memory limit in bytes."""
     swap: int = 0
     """Bytes of swap on top of a memory limit; here 0 means none."""
     pids: int = 0
-    """Processes and threads."""
+    """The most processes and threads."""
 
 
 @dataclass(frozen=True, slots=True)
 class BlockIo:
     device: str
-    """`major:minor`."""
+    """The block device, as `major:minor`."""
     read_bytes: int
     written_bytes: int
     reads: int
@@ -32,7 +32,7 @@ class BlockIo:
 
 @dataclass(frozen=True, slots=True)
 class Usage:
-    """Of a cgroup with all below it. Times in nanoseconds, sizes in bytes."""
+    """The resource usage of a cgroup and its descendants, in nanoseconds and bytes."""
 
     cpu: int = 0
     cpu_user: int = 0
@@ -41,7 +41,7 @@ class Usage:
     throttled_periods: int = 0
     throttled: int = 0
     memory: int = 0
-    """With the page cache."""
+    """The memory in use, including the page cache."""
     memory_peak: int = 0
     inactive_file: int = 0
     rss: int = 0
@@ -52,12 +52,12 @@ class Usage:
     page_faults: int = 0
     major_page_faults: int = 0
     limit_hits: int = 0
-    """How often memory usage reached the limit."""
+    """The number of times that memory usage reached the limit."""
     oom_kills: int = 0
     processes: int = 0
     threads: int = 0
     io: tuple[BlockIo, ...] = ()
-    """In v2, where the controller is delegated."""
+    """The block I/O by device; available only in v2 with the io controller delegated."""
 
     @property
     def working_set(self) -> int:

@@ -1,7 +1,6 @@
-"""The CRI server: what sandboxes, containers and images mean, in terms of processes.
+"""The CRI server, which implements sandboxes, containers and images with processes.
 
-`rpc` is gRPC's side, `*_calls` are the verbs, `pod_table` and `record_files` remember, and
-`shim_client` has the processes started. `container_process`, `images`, `records`, `statuses`
-and `pod_files` are pure. May live here: what a CRI runtime knows. Forking and waiting is the
-shim's.
+`rpc` is the gRPC layer and `*_calls` implement the methods. `pod_table` and `record_files` keep the
+state, and `shim_client` has the shim start processes. `container_process`, `images`, `records`,
+`statuses` and `pod_files` are pure. Forking and reaping belong to the shim.
 """

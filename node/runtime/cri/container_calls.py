@@ -47,7 +47,7 @@ _CODES: Mapping[ErrorCode, Code] = {
 
 
 class ContainerCalls:
-    """Request in, response out; raises CriError."""
+    """Implements CRI's container methods. Each takes a request, and may raise CriError."""
 
     def __init__(
         self,
@@ -59,9 +59,9 @@ class ContainerCalls:
         streaming: StreamingServer,
         remover: Executor,
     ) -> None:
-        """`environment`: what every container has beside its own variables.
+        """`environment` holds the variables that every container gets besides its own.
 
-        `remover` deletes what containers wrote, which may be much, beside the event loop.
+        `remover` is the executor that deletes containers' files, which may be many.
         """
         self._table = table
         self._shim = shim
@@ -73,7 +73,9 @@ class ContainerCalls:
         self._streaming = streaming
         self._remover = remover
         self._starting: dict[str, asyncio.Event] = {}
-        """Containers whose start is under way, each with what is set when it is not any more."""
+        """The containers that are being started, each with an event that is set when that is
+        done.
+        """
 
     def unary(self) -> list[Callable[..., Awaitable[object]]]:
         return [
@@ -214,7 +216,9 @@ class ContainerCalls:
         return cri.ReopenContainerLogResponse()
 
     async def ExecSync(self, request: cri.ExecSyncRequest) -> cri.ExecSyncResponse:
-        """Cancelling this ends the command."""
+        """Run a command in a container, and return its output. Canceling the call ends the
+        command.
+        """
         record = self._table.container(request.container_id)
         result = await _launched(self._shim.exec(record.id, self._exec_spec(request)))
         if result.timed_out:
@@ -226,7 +230,9 @@ class ContainerCalls:
         )
 
     async def Exec(self, request: cri.ExecRequest) -> cri.ExecResponse:
-        """The command starts when a client connects to the URL, and ends when it disconnects."""
+        """Return a streaming URL. The command starts when a client connects, and ends when it
+        leaves.
+        """
         record, spec = self._table.container(request.container_id), self._exec_spec(request)
 
         async def execute(stdin: int, stdout: int, stderr: int) -> int:
@@ -241,7 +247,9 @@ class ContainerCalls:
         return cri.ExecResponse(url=self._streaming.command_url("exec", wanted, execute))
 
     async def Attach(self, request: cri.AttachRequest) -> cri.AttachResponse:
-        """The container does not notice who comes to the URL, but for what they type."""
+        """Return a streaming URL for attaching. The container notices clients only by their
+        input.
+        """
         record = self._table.container(request.container_id)
         if self._table.state(record) != cri.CONTAINER_RUNNING:
             raise CriError("failed_precondition", f"container {record.id} is not running")
@@ -274,7 +282,7 @@ class ContainerCalls:
         return container_process.exec_spec(record, sandbox, folder, self._environment, request)
 
     async def stop(self, record: ContainerRecord, grace: float) -> None:
-        """Returns when the container has ended; a container that does not run is no error."""
+        """Stop a container and wait until it has ended. One that is not running is not an error."""
         if record.id in self._starting:
             await self._starting[record.id].wait()
         if not record.started or self._table.state(record) == cri.CONTAINER_EXITED:

@@ -1,16 +1,16 @@
-"""What an image name means on this node: the first of these that applies.
+"""Decides what an image name means on this node. The first matching row applies.
 
 | The name is | A container of it |
 | --- | --- |
-| in the store, and the level is not `process` | sees the image's files, and runs what it says |
+| in the store, and the level is not `process` | sees the image's files, and runs its command |
 | mapped by `podling image map` | runs that program of the node |
 | `pause`, `busybox` or `python` without a tag; no mirror of `*` | runs programs of the node |
 | an official image, and the node is not root | the same: those images change users as they start |
 | any other, and the level is not `process` | makes the kubelet pull it |
 
-What is not pulled, also because its registry is out of reach, runs on the node's files: as a
-stand-in if it is one of `official_images`, else by the container's own command. An image whose
-manifest was found never does, however its pull fails then or later.
+An image that is not pulled, also if its registry is unreachable, runs on the node's files: as a
+stand-in if it is one of `official_images`, or else by the container's own command. That never
+happens for an image whose manifest was found, however its pull fails then or later.
 """
 
 import asyncio
@@ -36,11 +36,11 @@ from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, Sa
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
 
 OUT_OF_REACH: Final = 60.0
-"""Seconds in which a registry that did not answer is not asked again."""
+"""Seconds for which an unreachable registry is not contacted again."""
 
 
 class ContainerImages:
-    """Programs of the node, and images with files of their own."""
+    """Resolves image names to pulled images, or to programs of the node that stand in for them."""
 
     def __init__(
         self,
@@ -60,12 +60,14 @@ class ContainerImages:
         self._own_roots = own_roots
         self._search_path = search_path
         self._substitutes: dict[str, tuple[float, str]] = {}
-        """Image that could not be pulled -> when to try again, and why."""
+        """For each image that could not be pulled, the time of the next attempt and the reason."""
         self._out_of_reach: dict[str, tuple[float, str]] = {}
-        """The same for whole registries."""
+        """For each unreachable registry, the time of the next attempt and the reason."""
 
     def find(self, name: str, level: str = "") -> Image | None:
-        """The image with files of its own that this name means; no `level`: the default one."""
+        """Return the stored image of this name, if the isolation level (or the default) can run
+        one.
+        """
         return self._store.find(name) if self._has_roots(level) else None
 
     def is_program(self, name: str, level: str) -> bool:
@@ -75,11 +77,11 @@ class ContainerImages:
         return bool(_unexpired(self._substitutes, name)) and not self._is_incomplete(name, level)
 
     def substitution(self, name: str) -> str:
-        """Why an image could not be pulled, so that it runs on the node's files; mostly empty."""
+        """Return why an image could not be pulled and runs on the node's files instead, or ""."""
         return self._substitutes.get(name, (0.0, ""))[1]
 
     def user(self, name: str) -> int:
-        """Who a container on the node's files runs as, unless it names a user."""
+        """Return the default UID of a container that runs on the node's files."""
         uid = self._programs.mapped(name).uid
         return os.getuid() if uid is None else uid
 
@@ -96,7 +98,7 @@ class ContainerImages:
             return ""
 
     async def pull(self, name: str, level: str, credentials: Credentials) -> Image | None:
-        """None if it runs on the node's files. Raises CriError."""
+        """Pull an image, or return None if it runs on the node's files. Raises CriError."""
         if not self._is_pulled(name, level):
             return self.find(name, level)
         loop = asyncio.get_running_loop()
@@ -122,7 +124,8 @@ class ContainerImages:
         return self.find(name, level)
 
     def apply(self, record: ContainerRecord, sandbox: SandboxRecord, directory: Path) -> None:
-        """Complete a new container with what its images say. Raises CriError and OSError.
+        """Complete a new container's record with the settings of its images. Raises CriError,
+        OSError.
 
         `directory` is for files of this container alone, and does not exist yet.
         """
@@ -207,7 +210,7 @@ class ContainerImages:
         return self._is_pulled(name, level) and self._puller.is_incomplete(reference)
 
     def _layers(self, mount: cri.Mount, level: str) -> list[str]:
-        """Of an image volume; notes the image's id in `mount`."""
+        """Return the layers of an image volume, and record the image's ID in `mount`."""
         image = self.find(mount.image.image, level)
         if image is None:
             text = f'the image of a volume has no files on this node at isolation level "{level}"'

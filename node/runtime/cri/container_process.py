@@ -1,4 +1,4 @@
-"""From a container's configuration to the process that it means. Pure."""
+"""Turns a container's CRI configuration into the specification of its process. Pure."""
 
 import re
 import signal
@@ -18,7 +18,7 @@ DEFAULT_ENVIRONMENT: Mapping[str, str] = {
 }
 
 TERMINAL: Mapping[str, str] = {"TERM": "xterm"}
-"""What a process on a terminal finds in its environment."""
+"""The environment variables that are added for a process with a terminal."""
 
 
 def process_spec(
@@ -27,9 +27,9 @@ def process_spec(
     folder: PurePath,
     environment: Mapping[str, str],
 ) -> ProcessSpec:
-    """The process of a container; `folder` is its sandbox's.
+    """Return the process specification of a container; `folder` is its sandbox's directory.
 
-    `environment` is what every container of the node has.
+    `environment` holds the variables that every container of the node gets.
     """
     security = record.config.linux.security_context
     # In the node's network namespace they would capture and forge all of the machine's packets.
@@ -82,7 +82,7 @@ def environment_of(
     folder: PurePath,
     environment: Mapping[str, str],
 ) -> dict[str, str]:
-    """Nothing of the node's own environment gets in, only what is named here."""
+    """Return a container's complete environment. Nothing is inherited from the node's own."""
     if record.image:
         env = {**DEFAULT_ENVIRONMENT, "HOME": record.image.user.home, **record.image.environment}
     else:
@@ -101,12 +101,12 @@ def variables(config: cri.ContainerConfig) -> dict[str, str]:
 
 
 def text(word: bytes) -> str:
-    """As `os.fsdecode` does: bytes that are no text come out again as they were (PEP 383)."""
+    """Decode bytes as `os.fsdecode` does, so that non-text bytes survive encoding (PEP 383)."""
     return word.decode(errors="surrogateescape")
 
 
 def user_name(config: cri.ContainerConfig) -> str:
-    """The user that is asked for by number or name; empty: the image's."""
+    """Return the user that the container requests, by UID or name; empty means the image's."""
     security = config.linux.security_context
     if security.HasField("run_as_user"):
         return str(security.run_as_user.value)

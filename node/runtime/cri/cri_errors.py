@@ -1,4 +1,4 @@
-"""What a CRI call may fail with. `rpc` turns these into gRPC's status codes."""
+"""The errors of CRI calls, which `rpc` turns into gRPC status codes."""
 
 from typing import Literal
 
@@ -17,7 +17,7 @@ Code = Literal[
 
 
 class CriError(Exception):
-    """A call cannot be done; the text is for people."""
+    """A CRI call failed, with a status code and a message."""
 
     def __init__(self, code: Code, message: str) -> None:
         super().__init__(message)

@@ -8,7 +8,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
 
 UNREAD_LIMIT = 4096
-"""Events that a reader may be behind before its stream ends."""
+"""The most unread events that a subscriber may have before its stream ends."""
 
 
 class EventStream:
@@ -23,7 +23,7 @@ class EventStream:
             subscription.put(event)
 
     def subscribe(self) -> "Subscription":
-        """All events from now on. The caller closes it."""
+        """Subscribe to all future events. The caller closes the subscription."""
         subscription = Subscription(self._subscriptions.discard)
         self._subscriptions.add(subscription)
         if self._closed:
@@ -31,7 +31,7 @@ class EventStream:
         return subscription
 
     def close(self) -> None:
-        """End every subscription in good order."""
+        """End every subscription gracefully."""
         self._closed = True
         for subscription in self._subscriptions:
             subscription.end()
@@ -48,8 +48,11 @@ class Subscription:
         self._ended = False
 
     async def next(self) -> cri.ContainerEventResponse | None:
-        """None when the stream ended. Raises CriError `resource_exhausted` when the reader was too
-        slow: it subscribes again and lists everything."""
+        """Return the next event, or None if the stream has ended.
+
+        Raises CriError `resource_exhausted` if the reader was too slow; it must subscribe and list
+        again.
+        """
         while not self._unread:
             if self._overrun:
                 raise CriError("resource_exhausted", "too slow: events were lost, list again")

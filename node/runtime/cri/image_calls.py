@@ -13,13 +13,13 @@ from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.pod_table import PodTable
 
 SUBSTITUTION = "podling.io/runs-on-node"
-"""Annotation of an image that could not be pulled, and why: its command runs on the node."""
+"""The annotation that says why an image could not be pulled, so its command runs on the node."""
 STAND_IN = "podling.io/stand-in"
 """Annotation of an official image: the program of the node that runs in its place."""
 
 
 class ImageCalls:
-    """Request in, response out; raises CriError."""
+    """Implements CRI's ImageService. Each method takes a request, and may raise CriError."""
 
     def __init__(self, table: PodTable, found: ContainerImages, store: ImageStore) -> None:
         self._table = table
@@ -75,7 +75,7 @@ class ImageCalls:
         return self._program(name) if self._images.is_program(name, level) else None
 
     def _program(self, name: str) -> cri.Image:
-        """An image for which programs of the node stand."""
+        """Return the CRI status of an image for which a program of the node stands in."""
         tagged = "@" in name or ":" in name.rpartition("/")[2]
         notes = {
             SUBSTITUTION: self._images.substitution(name),

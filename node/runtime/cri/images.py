@@ -1,16 +1,15 @@
 """Maps image names to commands, for containers that run on the node's files. Pure.
 
-A name is looked up as written, then without tag and digest, then also without the registries that
-people leave out. What no entry maps runs the container's own command on the node:
+A name is looked up as written, then without tag and digest, then also without the default
+registries. Without a matching entry, the container's own command runs on the node:
 
     image "python:3.12"               official: `python3`
     image "docker.io/library/busybox" official: `sh`
     image "example.com/shop:7"        the container's `command`; without one it cannot run
 
 As in a container engine, a container's `command` replaces the image's whole command, and its `args`
-replace the image's arguments only. Unlike there, `$(NAME)` in a configured command refers to the
-container's variable of that name (and `$$` for one dollar sign), as it does in a container's own
-`command`: so an image can bind `$(POD_IP)`.
+replace only the image's arguments. In addition, `$(NAME)` in a configured command expands to the
+container's variable, and `$$` to a dollar sign, so a mapped image can bind `$(POD_IP)`.
 """
 
 import hashlib
@@ -35,21 +34,21 @@ _REFERENCE = re.compile(
 
 
 class NoCommand(Exception):
-    """Neither the image nor the container says what to run; the text says what to do."""
+    """Neither the image nor the container names a command; the message says how to fix that."""
 
 
 class ImageTable:
-    """The images of a node: official ones, and those of its configuration, which come first."""
+    """The image-to-command mappings of a node: configured ones first, then official images."""
 
     def __init__(self, configured: Mapping[str, Sequence[str]]) -> None:
-        """`configured`: name, with or without tag, to a command with its arguments.
+        """`configured` maps image names, with or without tag, to commands with their arguments.
 
-        It is looked into at each call, so it may change over time.
+        It is read on every call, so it may change over time.
         """
         self._configured = configured
 
     def mapped(self, image: str) -> MappedImage:
-        """The command that the configuration has for it; empty if none."""
+        """Return the command that is configured for an image, or an empty one."""
         found = next(
             (self._configured[name] for name in _spellings(image) if name in self._configured), ()
         )
@@ -63,7 +62,9 @@ class ImageTable:
         }
 
     def official(self, image: str) -> OfficialImage | None:
-        """None also if the configuration maps it."""
+        """Return the official image of this name, or None if there is none or the name is
+        mapped.
+        """
         found = next((IMAGES[name] for name in _spellings(image) if name in IMAGES), None)
         return None if found is None or self.mapped(image) else found
 
@@ -74,7 +75,9 @@ class ImageTable:
         args: Sequence[str],
         variables: Mapping[str, str] = MappingProxyType({}),
     ) -> tuple[str, ...]:
-        """The argument vector, the image's own filled with `variables`. Raises NoCommand."""
+        """Return a container's argv, expanding `variables` in the image's command. Raises
+        NoCommand.
+        """
         if command:
             return (*command, *args)
         if mapped := self.mapped(image):

@@ -1,4 +1,4 @@
-"""From CRI's security contexts and mounts to the namespaces and the root that they mean. Pure."""
+"""Converts CRI security contexts and mounts into namespace and root file system specs. Pure."""
 
 import re
 from collections.abc import Collection
@@ -27,7 +27,7 @@ _PIDS: Final[dict[int, Pids]] = {cri.POD: "pod", cri.CONTAINER: "container", cri
 
 
 def check_sandbox(config: cri.PodSandboxConfig, lacking: Collection[str]) -> None:
-    """Raises CriError if it would change the node, or get less isolation than it requests."""
+    """Raise CriError if a sandbox would change the node, or get less isolation than it requests."""
     options = config.linux.security_context.namespace_options
     users = options.userns_options
     if options.HasField("userns_options") and users.mode != cri.NODE:
@@ -45,7 +45,7 @@ def check_sandbox(config: cri.PodSandboxConfig, lacking: Collection[str]) -> Non
 
 
 def check_container(config: cri.ContainerConfig, sandbox: SandboxRecord) -> None:
-    """Raises CriError if it contradicts itself, or a restriction cannot be applied."""
+    """Raise CriError if a container's settings conflict, or a restriction cannot be applied."""
     security = config.linux.security_context
     has_user = security.HasField("run_as_user") or security.run_as_username
     problems = {
@@ -71,7 +71,7 @@ def check_container(config: cri.ContainerConfig, sandbox: SandboxRecord) -> None
 def sandbox_spec(
     config: cri.PodSandboxConfig, network: str, lacking: Collection[str]
 ) -> SandboxSpec:
-    """`network`: the path of its network namespace, if it has one.
+    """Return the shim's spec of a sandbox; `network` is the path of its network namespace, if any.
 
     Sysctls that need a `lacking` feature are left out; the kubelet reports them.
     """
@@ -96,7 +96,7 @@ def _mapped_ids(users: cri.UserNamespace) -> int:
 
 
 def pids(config: cri.ContainerConfig, sandbox: SandboxRecord) -> Pids:
-    """POD, which is also CRI's default, means whatever the sandbox has."""
+    """Return the PID namespace that a container gets; POD, CRI's default, means the sandbox's."""
     if not sandbox.isolated:
         return "node"
     own = config.linux.security_context.namespace_options
@@ -107,7 +107,7 @@ def pids(config: cri.ContainerConfig, sandbox: SandboxRecord) -> Pids:
 
 
 def root(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> Root:
-    """`folder` is the sandbox's."""
+    """Return the spec of a container's root file system; `folder` is its sandbox's directory."""
     security = record.config.linux.security_context
     privileged = security.privileged
     users = sandbox.config.linux.security_context.namespace_options.userns_options
@@ -127,7 +127,9 @@ def root(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> R
 
 
 def binds(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> tuple[Bind, ...]:
-    """Volumes, devices, and those files of the sandbox's `folder` that no volume replaces."""
+    """Return a container's bind mounts: volumes, devices, and sandbox files that no volume
+    replaces.
+    """
     config = record.config
     found = [
         Bind(

@@ -1,4 +1,4 @@
-"""Which isolation levels this node offers, and what each of them lacks."""
+"""Determines the isolation levels that this node offers, and the features that each lacks."""
 
 from collections.abc import Mapping
 
@@ -6,13 +6,13 @@ from podling.node.isolation_levels import CONTAINER, LEVELS, PROCESS, Feature
 from podling.node.runtime.cri import seccomp_profiles
 
 _OFFERED = {"none": LEVELS[:1], "user": LEVELS[:2], "root": LEVELS}
-"""By the way in which the shim can create namespaces."""
+"""The available isolation levels, by the way in which the shim can create namespaces."""
 
 
 def available(capabilities: Mapping[str, str], bridged: bool) -> dict[str, list[Feature]]:
-    """Level -> the features that it lacks; `capabilities` are the shim's.
+    """Return the missing features of each available level, given the shim's `capabilities`.
 
-    `bridged`: whether the node's pod network has namespaces.
+    `bridged` says whether the node's pod network has namespaces.
     """
     offered = _OFFERED[capabilities["mount_namespace"]]
     return {level: _lacking(level, capabilities, bridged) for level in offered}

@@ -1,9 +1,9 @@
-"""Which of root's powers a container keeps: capabilities(7), as container engines give them. Pure.
+"""Computes the Linux capabilities(7) that a container keeps, as container engines do. Pure.
 
-(nothing said)         those that containerd and Docker leave a container, but MKNOD
-add NET_ADMIN          those and this one
-add ALL, drop MKNOD    all but this one
-privileged             whatever the node has
+no setting             the defaults of containerd and Docker, except MKNOD
+add NET_ADMIN          the defaults and NET_ADMIN
+add ALL, drop MKNOD    all except MKNOD
+privileged             all that the node has
 """
 
 from collections.abc import Iterable
@@ -27,16 +27,17 @@ DEFAULT: Final = frozenset(
         "NET_BIND_SERVICE", "NET_RAW", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
     }
 )  # fmt: skip
-"""With MKNOD a container could make itself a device file of the node's disk, and read all that is
-hidden from it; container engines have a cgroup that keeps it from using one."""
+"""The default capabilities. MKNOD is left out, because a container could use it to read the node's
+disk; other engines prevent that with a device cgroup.
+"""
 
 
 def withheld(
     security: cri.LinuxContainerSecurityContext, *, raw_sockets: bool = True
 ) -> tuple[int, ...]:
-    """The numbers of those that the container may never have. Raises CriError.
+    """Return the numbers of the capabilities that a container may never have. Raises CriError.
 
-    Without `raw_sockets` it has NET_RAW only if it adds it.
+    Without `raw_sockets`, it has NET_RAW only if it adds that explicitly.
     """
     if security.privileged:
         return ()
@@ -47,14 +48,16 @@ def withheld(
 
 
 def kept(security: cri.LinuxContainerSecurityContext) -> frozenset[str]:
-    """The names of those that a container has unless it is privileged. Raises CriError."""
+    """Return the names of the capabilities that an unprivileged container keeps. Raises
+    CriError.
+    """
     added = _names(security.capabilities.add_capabilities)
     dropped = _names(security.capabilities.drop_capabilities)
     return (DEFAULT - dropped) | added if "ALL" in dropped else (DEFAULT | added) - dropped
 
 
 def _names(given: Iterable[str]) -> frozenset[str]:
-    """With or without `CAP_`, in any case; ALL stands for every one."""
+    """Normalize capability names, with or without `CAP_` and in any case, and expand ALL."""
     names = {name.upper().removeprefix("CAP_") for name in given}
     if unknown := names - {*NAMES, "ALL"}:
         raise CriError("invalid_argument", f"no capability is called {', '.join(sorted(unknown))}")

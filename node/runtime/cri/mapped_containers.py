@@ -16,7 +16,7 @@ from podling.node.images.mapped_images import MappedImage
 
 
 def set_user(image: MappedImage, config: cri.ContainerConfig) -> None:
-    """The container's own `runAsUser` and `runAsGroup` come first, as with any image."""
+    """Default the container's user and group to those of its mapped image."""
     security = config.linux.security_context
     if image.uid is None or security.HasField("run_as_user"):
         return
@@ -52,7 +52,7 @@ def mount_paths(
 
 
 def _is_compiled(program: Path) -> bool:
-    """Not for a link: a virtual environment's `python` is one, and depends on where it lies."""
+    """Return whether a path is an ELF file. Symlinks, such as a venv's `python`, do not count."""
     if not program.is_absolute() or program.is_symlink() or not program.is_file():
         return False
     with program.open("rb") as file:

@@ -14,7 +14,7 @@ from podling.node.runtime.cri.shim_client import ShimClient
 
 
 class NodeCalls:
-    """Request in, response out; raises CriError."""
+    """Implements CRI's methods about the runtime itself. Each may raise CriError."""
 
     def __init__(self, shim: ShimClient, network: PodNetwork) -> None:
         self._shim = shim
@@ -32,8 +32,12 @@ class NodeCalls:
         )
 
     async def Status(self, request: cri.StatusRequest) -> cri.StatusResponse:
-        """Verbose `info["capabilities"]` is JSON: `mount_namespace` (`root`, `user` or `none`),
-        `mount_namespace_reason` (why `none`), `cgroup_controllers`, `cgroup_reason`."""
+        """Return the runtime's status and handlers.
+
+        If verbose, `info["capabilities"]` is JSON with `mount_namespace` (`root`, `user` or
+        `none`), `mount_namespace_reason` (why it is `none`), `cgroup_controllers` and
+        `cgroup_reason`.
+        """
         offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
         response = cri.StatusResponse(
             runtime_handlers=[

@@ -22,14 +22,15 @@ from podling.node.runtime.shim.protocol import ProcessRecord, Resources
 log = logging.getLogger(__name__)
 
 POD_PIDS = 4096
-"""Processes and threads of a sandbox whose resources have no `unified["pids.max"]`."""
+"""The default limit on a sandbox's processes and threads, unless `unified["pids.max"]` is set."""
 DATA_MARGIN = 1024**3
-"""Bytes by which RLIMIT_DATA exceeds twice the memory limit. It counts what a process has mapped,
-such as whole thread stacks, not what it uses: it can stop a runaway, and no more."""
+"""The bytes by which RLIMIT_DATA exceeds twice the memory limit. It counts mapped memory, such as
+whole thread stacks, rather than used memory, so it can only stop a runaway process.
+"""
 
 
 class PodCgroups:
-    """Methods raise OSError where the kernel refuses."""
+    """Creates, updates and removes pod and container cgroups. Its methods raise OSError."""
 
     def __init__(self, shim: ShimClient) -> None:
         self._shim = shim
@@ -41,7 +42,9 @@ class PodCgroups:
         return self.of_sandbox(record.sandbox_id) / record.id
 
     def create(self, sandbox: SandboxRecord, record: ContainerRecord) -> Resources:
-        """Make the container's, and the sandbox's if it is missing; returns what the shim needs."""
+        """Create a container's cgroup, and its sandbox's if needed; return the settings for the
+        shim.
+        """
         wanted = record.config.linux.resources
         of_pod, own = pod_limits(sandbox.config.linux.resources), limits_of(wanted)
         self.of_sandbox(sandbox.id).create(of_pod, leaf=False)
@@ -62,9 +65,10 @@ class PodCgroups:
         process: ProcessRecord | None,
         changes: cri.LinuxContainerResources,
     ) -> None:
-        """Apply the fields that are set, and note them in the record.
+        """Apply the resource fields that are set to a container's cgroup, and store them in its
+        record.
 
-        Raises CriError, with nothing changed, if it uses more memory than a lowered limit.
+        Raises CriError, and changes nothing, if it uses more memory than a lowered limit.
         """
         wanted = cri.LinuxContainerResources()
         wanted.CopyFrom(record.config.linux.resources)
@@ -85,19 +89,19 @@ class PodCgroups:
         record.config.linux.resources.CopyFrom(wanted)
 
     def update_sandbox(self, record: SandboxRecord, wanted: cri.LinuxContainerResources) -> None:
-        """Apply them, and note them in the record."""
+        """Apply resources to a sandbox's cgroup, and store them in its record."""
         with contextlib.suppress(FileNotFoundError):  # No container was started in it yet.
             self.of_sandbox(record.id).update(pod_limits(wanted))
         record.config.linux.resources.CopyFrom(wanted)
 
     def remove(self, sandbox_id: str) -> None:
-        """Of a sandbox whose containers have ended."""
+        """Remove the cgroup of a sandbox whose containers have ended."""
         if not self.of_sandbox(sandbox_id).remove():
             log.warning("the cgroup of sandbox %s is busy: it goes with the node's", sandbox_id)
 
 
 def limits_of(wanted: cri.LinuxContainerResources) -> Limits:
-    """In CRI, 0 means not given and -1 no limit."""
+    """Convert CRI resources to cgroup limits. In CRI, 0 means unset and -1 unlimited."""
     default, memory = Limits(), max(0, wanted.memory_limit_in_bytes)
     pids = wanted.unified.get("pids.max", "")
     return Limits(
@@ -111,7 +115,7 @@ def limits_of(wanted: cri.LinuxContainerResources) -> Limits:
 
 
 def pod_limits(wanted: cri.LinuxContainerResources) -> Limits:
-    """Those of a sandbox."""
+    """Convert a sandbox's CRI resources to cgroup limits, with a default PID limit."""
     limits = limits_of(wanted)
     return limits if "pids.max" in wanted.unified else replace(limits, pids=POD_PIDS)
 
@@ -121,5 +125,7 @@ def _data_limit(memory: int) -> int:
 
 
 def _tasks_of_machine() -> int:
-    """RLIMIT_NPROC counts all threads of a user, who has at most these."""
+    """Return the machine's thread count, an upper bound on the user's, which RLIMIT_NPROC
+    counts.
+    """
     return int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2])

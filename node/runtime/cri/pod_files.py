@@ -1,9 +1,9 @@
-"""The text of the files that every pod sees as its own. Pure."""
+"""Generates the /etc/resolv.conf and /etc/hosts of a sandbox. Pure."""
 
 from collections.abc import Sequence
 
 NAMES = ("hostname", "hosts", "resolv.conf")
-"""In the sandbox's folder, and in /etc of its containers."""
+"""The files in a sandbox's directory that its containers see in /etc."""
 
 
 def resolv_conf(servers: Sequence[str], searches: Sequence[str], options: Sequence[str]) -> str:

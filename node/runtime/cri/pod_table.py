@@ -1,7 +1,7 @@
-"""All sandboxes and containers of the node, with the processes behind them, in memory.
+"""The in-memory table of the node's sandboxes and containers, with their processes.
 
-Combines the records (what was requested; this process's own files) with the processes
-(what happened; the shim's). Every change of a container's state becomes an event once.
+It combines the CRI server's records (what was requested) with the shim's processes (what happened).
+Every change of a container's state is published as one event.
 """
 
 import contextlib
@@ -24,7 +24,7 @@ _STATE_EVENTS = {
 
 
 class PodTable:
-    """What the calls read and change."""
+    """The state of all sandboxes and containers, which the CRI calls read and change."""
 
     def __init__(self, files: RecordFiles, events: EventStream, wall_clock: WallClock) -> None:
         self.files = files
@@ -32,7 +32,7 @@ class PodTable:
         self._wall_clock = wall_clock
         self._sandboxes: dict[str, SandboxRecord] = {}
         self._containers: dict[str, dict[str, ContainerRecord]] = {}
-        """By sandbox id, then by container id."""
+        """The container records, by sandbox ID and then by container ID."""
         self._sandbox_of: dict[str, str] = {}
         self._processes: dict[str, ProcessRecord] = {}
         self._shown: dict[str, cri.ContainerState.ValueType] = {}
@@ -40,7 +40,7 @@ class PodTable:
         self.on_exited: Callable[[ContainerRecord], None] = lambda _: None
 
     def load(self) -> None:
-        """Raises StateError if a record is damaged."""
+        """Load all records from disk. Raises StateError if one is damaged."""
         sandboxes, containers = self.files.load()
         for sandbox in sandboxes:
             self._sandboxes[sandbox.id] = sandbox
@@ -49,7 +49,7 @@ class PodTable:
             self._insert(container)
 
     def now(self) -> int:
-        """Nanoseconds since the epoch."""
+        """Return the current time in nanoseconds since the epoch."""
         return int(self._wall_clock() * 1e9)
 
     def sandboxes(self) -> list[SandboxRecord]:
@@ -59,14 +59,14 @@ class PodTable:
         return self._sandboxes.get(_completed(sandbox_id, self._sandboxes))
 
     def sandbox(self, sandbox_id: str) -> SandboxRecord:
-        """Raises CriError `not_found`."""
+        """Return a sandbox's record, or raise CriError `not_found`."""
         found = self.find_sandbox(sandbox_id)
         if found is None:
             raise CriError("not_found", f"pod sandbox {sandbox_id} not found")
         return found
 
     def containers(self, sandbox_id: str = "") -> list[ContainerRecord]:
-        """Those of one sandbox, or all."""
+        """Return the containers of one sandbox, or of all if `sandbox_id` is empty."""
         if sandbox_id:
             return list(self._containers.get(_completed(sandbox_id, self._sandboxes), {}).values())
         return [record for held in self._containers.values() for record in held.values()]
@@ -76,7 +76,7 @@ class PodTable:
         return self._containers.get(self._sandbox_of.get(container_id, ""), {}).get(container_id)
 
     def container(self, container_id: str) -> ContainerRecord:
-        """Raises CriError `not_found`."""
+        """Return a container's record, or raise CriError `not_found`."""
         found = self.find_container(container_id)
         if found is None:
             raise CriError("not_found", f"container {container_id} not found")
@@ -107,9 +107,10 @@ class PodTable:
         self._emit(record.id, record.id, cri.CONTAINER_STOPPED_EVENT)
 
     def set_sandboxes(self, held: Collection[str]) -> list[str]:
-        """Stop those whose namespaces are not `held` by the shim any more.
+        """Stop the sandboxes whose namespaces the shim no longer holds, given those that are
+        `held`.
 
-        Returns their ids, and those that the shim holds for no sandbox.
+        Returns their IDs, and the IDs that the shim holds without a ready sandbox.
         """
         ready = {each.id for each in self.sandboxes() if each.ready and each.isolated}
         for sandbox_id in ready.difference(held):
@@ -133,7 +134,9 @@ class PodTable:
         self._emit(record.id, record.sandbox_id, cri.CONTAINER_DELETED_EVENT)
 
     def set_process(self, process: ProcessRecord) -> None:
-        """What the shim says of one container; an end, once known, stays."""
+        """Record the shim's report about one container's process. A known exit is never
+        overwritten.
+        """
         record = self.find_container(process.id)
         if record is None:
             return
@@ -143,7 +146,7 @@ class PodTable:
         self._show(record)
 
     def set_processes(self, processes: list[ProcessRecord]) -> list[str]:
-        """All that the shim knows; returns the ids of those that no container here owns."""
+        """Replace all processes with the shim's list, and return the IDs that no container owns."""
         self._processes = {process.id: process for process in processes}
         for record in self.containers():
             self._show(record)

@@ -28,15 +28,17 @@ M = TypeVar("M", bound=Message)
 
 
 class RecordFiles:
-    """The records of one node."""
+    """Reads and writes the sandbox and container records of one node."""
 
     def __init__(self, state_dir: Path, pod_logs: Path | None = None) -> None:
-        """`pod_logs`: see `RuntimeConfig`."""
+        """`pod_logs` is the directory that holds the logs of all sandboxes; see `RuntimeConfig`."""
         self._pod_logs = pod_logs
         self._root = state_dir / "sandboxes"
 
     def load(self) -> tuple[list[SandboxRecord], list[ContainerRecord]]:
-        """Raises StateError if a file is damaged; a half-made sandbox is dropped."""
+        """Read all records, skipping half-created sandboxes. Raises StateError for a damaged
+        file.
+        """
         self._root.mkdir(mode=0o711, parents=True, exist_ok=True)
         sandboxes, containers = [], []
         for path in sorted(filter(is_written, self._root.glob("*/sandbox.json"))):
@@ -48,14 +50,14 @@ class RecordFiles:
         return sandboxes, containers
 
     def unknown_folders(self) -> list[Path]:
-        """What is left of sandboxes whose making or removal was cut short."""
+        """Return the directories of sandboxes whose creation or removal was interrupted."""
         return [path for path in self._root.iterdir() if not is_written(path / "sandbox.json")]
 
     def folder(self, sandbox_id: str) -> Path:
         return self._root / sandbox_id
 
     def make_sandbox(self, record: SandboxRecord) -> None:
-        """Its folders and files. Raises OSError."""
+        """Create a sandbox's directories and files. Raises OSError."""
         folder = self.folder(record.id)
         folder.mkdir(mode=0o711)
         for name in () if record.isolated else ("tmp", "work"):
@@ -102,22 +104,24 @@ class RecordFiles:
         write_json(self.record_path(record.sandbox_id, record.id), values)
 
     def delete_container(self, record: ContainerRecord) -> Path:
-        """Remove the record; the folder returned, if there is one, is the caller's to remove."""
+        """Remove a container's record, and return its writable directory for the caller to
+        remove.
+        """
         self.record_path(record.sandbox_id, record.id).unlink(missing_ok=True)
         return self.changes(record)
 
     def changes(self, record: ContainerRecord) -> Path:
-        """What the container writes over its image."""
+        """Return the directory of a container's writable layer."""
         return self.folder(record.sandbox_id) / f"changes-{record.id}"
 
     def delete_sandbox(self, sandbox_id: str) -> Path:
-        """Remove the record; the folder returned is the caller's to remove."""
+        """Remove a sandbox's record, and return its directory for the caller to remove."""
         folder = self.folder(sandbox_id)
         (folder / "sandbox.json").unlink(missing_ok=True)
         return folder
 
     def open_to_all(self, sandbox_id: str) -> None:
-        """Let containers of another user write where the pod may write."""
+        """Make a sandbox's `tmp` and `work` directories writable for containers of any user."""
         for name in ("tmp", "work"):
             os.chmod(self.folder(sandbox_id) / name, 0o1777)
 

@@ -1,6 +1,6 @@
-"""What the CRI server remembers of sandboxes and containers. Pure.
+"""The CRI server's records of sandboxes and containers. Pure.
 
-Whether a container runs is not here: the shim knows that.
+They do not say whether a container runs; only the shim knows that.
 """
 
 from collections.abc import Mapping, Sequence
@@ -13,11 +13,11 @@ from podling.node.isolation_levels import PROCESS
 
 @dataclass(frozen=True, slots=True)
 class ContainerImage:
-    """What a container takes from its image, apart from the command."""
+    """The layers and settings that a container takes from its image, apart from the command."""
 
     id: str
     layers: tuple[str, ...]
-    """Folders, the highest first."""
+    """The directories of the image's layers, the highest first."""
     environment: Mapping[str, str]
     working_directory: str
     stop_signal: str
@@ -30,22 +30,22 @@ class ContainerImage:
 
 @dataclass(slots=True)
 class SandboxRecord:
-    """A pod's frame."""
+    """The CRI server's record of a pod sandbox."""
 
     id: str
     config: cri.PodSandboxConfig
     created_at: int
-    """Nanoseconds since the epoch."""
+    """The creation time, in nanoseconds since the epoch."""
     addresses: tuple[str, ...]
-    """The main one first; empty in the host's network and after the stop."""
+    """The pod IPs, the main one first; empty with host networking and once stopped."""
     ready: bool = True
-    """False from the stop on."""
+    """False once the sandbox has been stopped."""
     handler: str = ""
     """The runtime handler that was requested; empty: the default one."""
     level: str = PROCESS
     """The isolation level that the handler meant."""
     socket_address: str = ""
-    """What its sockets get in place of all addresses; empty: they are left alone."""
+    """The address that replaces 0.0.0.0 in the sandbox's binds; empty leaves them unchanged."""
 
     @property
     def has_network_namespace(self) -> bool:
@@ -53,7 +53,7 @@ class SandboxRecord:
 
     @property
     def isolated(self) -> bool:
-        """Whether it has namespaces, which the shim holds."""
+        """Whether the sandbox has its own namespaces, which the shim holds."""
         return self.level != PROCESS
 
     @property
@@ -72,13 +72,13 @@ class ContainerRecord:
     created_at: int
     argv: tuple[str, ...]
     log_path: str
-    """Absolute; empty: output is thrown away."""
+    """The absolute path of the container's log; if empty, its output is discarded."""
     started: bool = False
-    """Whether the shim has known its process, which it records before the command runs."""
+    """Whether the shim has recorded the container's process, which precedes running the command."""
     image: ContainerImage | None = None
-    """None if it sees the node's files."""
+    """The container's image; None if it runs on the node's files."""
     seccomp: str = ""
-    """Its compiled seccomp profile, in hexadecimal; empty: unconfined."""
+    """The container's compiled seccomp profile in hexadecimal; empty means unconfined."""
     image_volumes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Mount point -> the layers of the image that is mounted there."""
     program_paths: Mapping[str, Sequence[str]] = field(default_factory=dict)

@@ -1,7 +1,7 @@
-"""gRPC's side of the calls: the only file here that knows gRPC.
+"""The gRPC layer of the CRI server, and the only file in this package that imports gRPC.
 
-A call is a plain function from request to response, named and typed after its CRI method, so that
-the method table is read off the functions themselves. What is not in it answers UNIMPLEMENTED.
+A call is a plain function from request to response, named and typed after its CRI method, so the
+method table is derived from the functions. Any other method responds with UNIMPLEMENTED.
 """
 
 import asyncio
@@ -24,12 +24,13 @@ log = logging.getLogger(__name__)
 Call = Callable[[Any], Awaitable[Any]]
 
 CANCELLABLE = frozenset({"ExecSync"})
-"""Calls that end with their caller. All others go on to their end once they have begun: a kubelet
-that dies while it starts a container must not leave a half-started one."""
+"""The calls that are canceled with their caller. All others run to completion, so that a kubelet
+which dies while it starts a container does not leave it half started.
+"""
 
 
 class Servicer:
-    """Both of CRI's services. Each call becomes an attribute, as generated servicers have it."""
+    """The servicer of both CRI services. Each call becomes an attribute, as on generated ones."""
 
     def __init__(self, events: EventStream, tasks: TaskSet) -> None:
         self._events = events
@@ -98,7 +99,7 @@ def _guarded(call: Call, tasks: TaskSet) -> Callable[..., Awaitable[Any]]:
 
 
 async def _outcome(call: Call, request: Message) -> Any:
-    """The response, or the CriError as a value: an error status is no crash of a task."""
+    """Run a call, and return its response or CriError, so that an error does not crash its task."""
     try:
         return await call(request)
     except CriError as error:

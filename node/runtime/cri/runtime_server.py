@@ -1,4 +1,4 @@
-"""Wiring of the CRI server: a component of the node agent's process."""
+"""The CRI server as a component of the node process: wires its parts together."""
 
 import contextlib
 import logging
@@ -39,34 +39,35 @@ from podling.node.runtime.streaming.streaming_server import StreamingServer
 log = logging.getLogger(__name__)
 
 MESSAGE_LIMIT = 40 * 1024 * 1024
-"""Bytes of one message: an exec answer with 16 MiB of each output. Clients that want those raise
-`grpc.max_receive_message_length` too; upstream's kubelet takes 16 MiB."""
+"""The largest gRPC message in bytes; it fits an exec response with 16 MiB of each output. Clients
+must raise `grpc.max_receive_message_length` to match; upstream's kubelet accepts 16 MiB.
+"""
 
 STOP_GRACE = 1.0
-"""Seconds that calls under way get when the server stops."""
+"""Seconds that calls in progress get to finish when the server stops."""
 
 
 @dataclass(frozen=True, slots=True)
 class RuntimeConfig:
-    """One node's CRI server."""
+    """The settings of one node's CRI server."""
 
     socket_path: Path
-    """Where it serves CRI; at most 107 bytes, in a folder that exists."""
+    """The path of the CRI socket: at most 107 bytes, in a directory that exists."""
     state_dir: Path
-    """Its records, and the pods' own folders; made if missing."""
+    """The directory for the server's records and the pods' own files; it is created if missing."""
     shim_socket: Path
     """`ShimConfig.socket_path` of the node's shim."""
     image_store: Path
-    """Where pulled images are; nodes of one machine may share it."""
+    """The directory of pulled images, which the nodes of one machine may share."""
     images: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """Image names, with or without tag, to commands of this node with their arguments."""
+    """Maps image names, with or without tag, to commands of this node with their arguments."""
     environment: Mapping[str, str] = field(default_factory=dict)
-    """What every container has, such as `PATH`; its own variables win."""
+    """The variables that every container gets, such as `PATH`; its own take precedence."""
     registries: RegistrySettings = field(default_factory=RegistrySettings)
     nri_socket: Path | None = None
-    """Where NRI plugins connect; None: there are none."""
+    """The socket on which NRI plugins connect; None turns NRI off."""
     pod_logs: Path | None = None
-    """Holds the log directories of all sandboxes, even of those recorded before it was moved."""
+    """The directory with the logs of all sandboxes, even those recorded before it was moved."""
     shim_timeout: float = 5.0
     """Seconds to wait for the shim when starting."""
 
@@ -95,14 +96,17 @@ class RuntimeServer:
         self._streaming = StreamingServer(ids)
         self._tasks = TaskSet("runtime")
         self.servicer = rpc.Servicer(self._events, self._tasks)
-        """For a client in this process; it has its methods after `start`."""
+        """The servicer for a client in this process; its methods exist after `start`."""
         self._remover: ThreadPoolExecutor | None = None
         self._plugins: Plugins | None = None
         self._server: grpc.aio.Server | None = None
 
     async def start(self) -> None:
-        """Raises StateError if a record is damaged, ShimGone if there is no shim, OSError
-        if the socket cannot be bound."""
+        """Load the records, connect to the shim, and start serving.
+
+        Raises StateError if a record is damaged, ShimGone if there is no shim, and OSError if the
+        socket cannot be bound.
+        """
         path = self._config.socket_path
         if len(os.fsencode(path)) > SOCKET_PATH_LIMIT:
             raise OSError(f"socket path {path} is longer than {SOCKET_PATH_LIMIT} bytes")

@@ -29,11 +29,11 @@ from podling.node.runtime.streaming.streaming_server import StreamingServer
 log = logging.getLogger(__name__)
 
 HOST = "127.0.0.1"
-"""Where the ports of a pod are that has the host's network."""
+"""The address at which the ports of a host-network pod are reached."""
 
 
 def host_ports(record: SandboxRecord) -> list[HostPort]:
-    """Those of TCP and UDP."""
+    """Return the TCP and UDP host ports of a sandbox."""
     return [
         HostPort(
             cri.Protocol.Name(port.protocol), port.host_ip, port.host_port, port.container_port
@@ -44,7 +44,7 @@ def host_ports(record: SandboxRecord) -> list[HostPort]:
 
 
 class SandboxCalls:
-    """Request in, response out; raises CriError."""
+    """Implements CRI's sandbox methods. Each takes a request, and may raise CriError."""
 
     def __init__(
         self,
@@ -56,7 +56,7 @@ class SandboxCalls:
         remover: Executor,
         streaming: StreamingServer,
     ) -> None:
-        """`remover` deletes folders, which may be big, beside the event loop."""
+        """`remover` is the executor that deletes directories, which may be large."""
         self._table = table
         self._shim = shim
         self._network = network
@@ -164,7 +164,7 @@ class SandboxCalls:
         return cri.UpdatePodSandboxResourcesResponse()
 
     async def PortForward(self, request: cri.PortForwardRequest) -> cri.PortForwardResponse:
-        """Ports may also come with the client's connections."""
+        """Return a port-forward URL. The client may also name ports when it connects."""
         record = self._table.sandbox(request.pod_sandbox_id)
         if not record.ready:
             raise CriError("failed_precondition", f"pod sandbox {record.id} is stopped")
@@ -176,7 +176,7 @@ class SandboxCalls:
         return cri.PortForwardResponse(url=self._streaming.forward_url(pod, request.port))
 
     async def _create(self, record: SandboxRecord) -> None:
-        """Attach it to the network, and have the shim create its namespaces."""
+        """Attach a sandbox to the network, and have the shim create its namespaces."""
         namespace = None
         record.socket_address = self._network.node_address
         if not record.host_network:

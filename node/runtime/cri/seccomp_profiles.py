@@ -39,7 +39,9 @@ DENIED: Final = {
     "SYS_TIME": "clock_settime clock_settime64 settimeofday stime",
     "SYS_TTY_CONFIG": "vhangup",
 }
-"""RuntimeDefault: capabilities -> the system calls that fail without any of them."""
+"""The RuntimeDefault profile: the system calls that fail unless a container has a capability in the
+key.
+"""
 
 _CLONE_NEWUSER = 0x10000000
 _ACTIONS: Final = {

@@ -27,14 +27,14 @@ log = logging.getLogger(__name__)
 
 
 class ShimGone(Exception):
-    """The shim cannot be reached, or went away before it answered."""
+    """The shim cannot be reached, or went away before it responded."""
 
 
 class ShimClient:
-    """Talks to one shim; connects again, with back-off, when the connection ends.
+    """The client of one shim, which reconnects with back-off when the connection ends.
 
-    `on_snapshot` is given every process the shim knows each time a connection stands, and
-    `on_exited` each end after that: together they miss nothing.
+    `on_snapshot` gets all of the shim's processes after each connect, and `on_exited` each exit
+    after that, so together they miss nothing.
     """
 
     def __init__(
@@ -54,13 +54,13 @@ class ShimClient:
         self._calls = 0
         self._connected = asyncio.Event()
         self.trouble = "not connected yet"
-        """Why the shim cannot be used, for people; empty when it can."""
+        """The reason why the shim cannot be used; empty if it can."""
         self.capabilities: dict[str, str] = {}
         self.sandboxes: frozenset[str] = frozenset()
-        """The ids of those that the shim had at the last snapshot."""
+        """The IDs of the sandboxes that the shim had in its last snapshot."""
 
     async def start(self, timeout: float) -> None:
-        """Returns when connected. Raises ShimGone after `timeout` seconds."""
+        """Connect to the shim. Raises ShimGone after `timeout` seconds."""
         self._tasks.spawn(self._stay_connected(), name="connection")
         try:
             async with asyncio.timeout(timeout):
@@ -79,7 +79,7 @@ class ShimClient:
         await self._call("delete_sandbox", id=sandbox_id)
 
     async def start_process(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
-        """Raises ShimError or ShimGone, as all calls here do."""
+        """Start a container's process. Raises ShimError or ShimGone, as all calls here do."""
         answer = await self._call("start", id=process_id, spec=spec)
         return protocol.record_from_json(answer["process"])
 
@@ -88,7 +88,9 @@ class ShimClient:
         return protocol.record_from_json(answer["process"])
 
     async def exec(self, process_id: str, spec: ExecSpec) -> ExecResult:
-        """Cancelling this call ends the command."""
+        """Run a command in a container, and return its result. Canceling the call ends the
+        command.
+        """
         answer = await self._call("exec", id=process_id, spec=spec)
         return ExecResult(
             exit_code=answer["exit_code"],
@@ -100,7 +102,7 @@ class ShimClient:
     async def exec_on(
         self, process_id: str, spec: ExecSpec, stdin: int, stdout: int, stderr: int
     ) -> int:
-        """Run a command on these descriptors, which it then has alone; returns its exit code.
+        """Run a command on these descriptors, handing them over, and return its exit code.
 
         Cancelling this call ends the command, as does the end of this process.
         """
@@ -119,11 +121,13 @@ class ShimClient:
         await self._call_with([stdin, stdout, stderr], "attach", id=process_id, types=types)
 
     async def resize(self, process_id: str, width: int, height: int) -> None:
-        """The terminal of a process, in characters."""
+        """Set the size of a process's terminal, in characters."""
         await self._call("resize", id=process_id, width=width, height=height)
 
     async def _call_with(self, streams: list[int], do: str, **values: Any) -> dict[str, Any]:
-        """A call over a connection of its own, which takes descriptors along; closes them here."""
+        """Make a call on a new connection that passes descriptors to the shim, and close them
+        here.
+        """
         call = protocol.encode({"call": 1, "do": do, **values})
         try:
             connection = await self._connect()

@@ -1,8 +1,8 @@
-"""From what is remembered to what CRI shows: states, exit codes, reasons. Pure.
+"""Derives CRI states, exit codes and reasons from the records and the shim's processes. Pure.
 
-shim knows               CRI state            reason
-nothing, never started       CONTAINER_CREATED
-nothing, though started      CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
+the shim's process           CRI state            reason
+none, never started          CONTAINER_CREATED
+none, though started         CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
 runs                         CONTAINER_RUNNING
 ran when its shim died       CONTAINER_EXITED     ContainerStatusUnknown, exit code 255
 failed after an OOM kill     CONTAINER_EXITED     OOMKilled

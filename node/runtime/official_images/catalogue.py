@@ -10,7 +10,7 @@ ENTRYPOINT: Final = ("docker-entrypoint.sh",)
 
 @dataclass(frozen=True, slots=True)
 class OfficialImage:
-    """An image's configuration, and what it needs of the node."""
+    """The configuration of an official image, and the node's programs that stand in for it."""
 
     name: str
     command: tuple[str, ...]
@@ -18,30 +18,30 @@ class OfficialImage:
     programs: tuple[str, ...] = ()
     """Names or glob patterns of its main program; the first that the node has is used."""
     packages: tuple[str, str] | None = None
-    """Debian's and Fedora's package of that program; None: the image can do without it."""
+    """The Debian and Fedora packages of the main program; None if the image works without it."""
     links: Mapping[str, str] = field(default_factory=dict)
-    """Symbolic links, each to the first of its targets (with colons between) that exists."""
+    """The image's symlinks, each to the first of its colon-separated targets that exists."""
     borrowed: tuple[str, ...] = ()
-    """Glob patterns of the node's files that it has too."""
+    """Glob patterns of the node's files that the image includes too."""
     environment: Mapping[str, str] = field(default_factory=dict)
     unisolated_environment: Mapping[str, str] = field(default_factory=dict)
-    """In addition, for a container without a mount namespace."""
+    """Additional variables for a container without a mount namespace."""
     working_directory: str = ""
     stop_signal: str = ""
     account: tuple[str, int] | None = None
-    """Name and id of the user and group that it adds to /etc/passwd and /etc/group."""
+    """The name and ID of the user and group that the image adds to /etc/passwd and /etc/group."""
     directories: tuple[str, ...] = ()
-    """Those that each container has for itself, in place of the node's."""
+    """The directories that each container gets for itself, in place of the node's."""
     volumes: tuple[str, ...] = ()
-    """The same, but writable also in a read-only root file system."""
+    """Like `directories`, but writable even with a read-only root file system."""
     configuration: str = ""
-    """The directory whose files name paths."""
+    """The directory of the configuration files whose paths must be relocated."""
     spell_out: Callable[[str], str] = str
-    """Adds to a file there the paths that are compiled into the program, to be relocated too."""
+    """Adds the program's compiled-in paths to a configuration file, so they are relocated too."""
 
 
 def _spell_out_nginx(text: str) -> str:
-    """Only the main file has a block `http`."""
+    """Add nginx's default temporary and log paths to the `http` block of its main file."""
     kinds = "client_body", "fastcgi", "proxy", "scgi", "uwsgi"
     defaults = {f"{kind}_temp_path": f"/var/cache/nginx/{kind}" for kind in kinds}
     defaults["access_log"] = "/dev/stdout"
@@ -55,7 +55,7 @@ def _spell_out_nginx(text: str) -> str:
 
 
 _APPLETS = {f"/bin/{name}": "@PROGRAM@" for name in ("httpd", "nc", "nslookup", "telnet", "wget")}
-"""Those that a node lacks, or has with other options."""
+"""The BusyBox applets that a node may lack, or have with different options."""
 
 _IMAGES = (
     OfficialImage("pause", ("infinity",), entrypoint=("sleep",)),

@@ -10,19 +10,19 @@ from dataclasses import dataclass
 from typing import Self
 
 ROOT, PATHS = "PODLING_ROOT", "PODLING_RELOCATED"
-"""Variables of such a container."""
+"""The environment variables that describe a container's relocation."""
 
 
 @dataclass(frozen=True, slots=True)
 class Relocation:
-    """What the container would have at `paths` is at the same paths below `root`."""
+    """A rewrite of `paths` to the same paths below `root`."""
 
     root: str = ""
     paths: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, variables: Mapping[str, str]) -> Self:
-        """That of a container; most have one that changes nothing."""
+        """Return the relocation that a container's variables describe; most change nothing."""
         return cls(
             variables.get(ROOT, ""), tuple(filter(None, variables.get(PATHS, "").split(":")))
         )
@@ -31,7 +31,7 @@ class Relocation:
         return {ROOT: self.root, PATHS: ":".join(self.paths)} if self.paths else {}
 
     def apply(self, text: str) -> str:
-        """Of a word, a script or a configuration file."""
+        """Rewrite the relocated paths in an argument, a script or a configuration file."""
         if not self.paths:
             return text
         paths = "|".join(map(re.escape, self.paths))

@@ -20,9 +20,9 @@ from podling.node.runtime.official_images.relocation import Relocation
 
 FILES: Final = Path(__file__).with_name("files")
 BIN: Final = "/run/podling/bin"
-"""Where a container with a mount namespace has the image's `bin`."""
+"""The path of the image's `bin` directory in a container with a mount namespace."""
 SBIN: Final = "/usr/local/sbin:/usr/sbin:/sbin"
-"""Servers are there, and an ordinary user's PATH is not."""
+"""The directories that hold server programs, which an ordinary user's PATH lacks."""
 
 
 class NotInstalled(Exception):
@@ -30,9 +30,9 @@ class NotInstalled(Exception):
 
 
 def find_program(image: OfficialImage, name: str, search_path: str) -> str:
-    """The path of the main program; empty if there need be none. Raises NotInstalled.
+    """Return the path of an image's main program, or "" if it needs none. Raises NotInstalled.
 
-    Of several versions, that in the tag of `name`, else the newest.
+    Among several installed versions, it picks the one in the tag of `name`, or else the newest.
     """
     wanted = _numbers(name.partition(":")[2])[:1]
     for pattern in image.programs:
@@ -49,12 +49,12 @@ def find_program(image: OfficialImage, name: str, search_path: str) -> str:
 
 
 class StandIn:
-    """For one container, whose configuration it completes in place."""
+    """Sets up one container as a stand-in for an official image, changing its config in place."""
 
     def __init__(
         self, image: OfficialImage, config: cri.ContainerConfig, root: Path, search_path: str
     ) -> None:
-        """`root` does not exist yet. Raises NotInstalled."""
+        """`root` is a new directory for the image's files. Raises NotInstalled."""
         self._image = image
         self._config = config
         self._root = root
@@ -86,7 +86,9 @@ class StandIn:
                 )
 
     def relocate(self, argv: Sequence[str]) -> tuple[str, ...]:
-        """Prepare a container that has none; returns its new `argv`. Raises OSError."""
+        """Prepare a container without a mount namespace, and return its new `argv`. Raises
+        OSError.
+        """
         config = self._config
         values = [os.fsdecode(entry.value) for entry in config.envs]
         volumes = self._take_volumes(" ".join((*argv, *values, config.working_dir)))
@@ -161,7 +163,10 @@ class StandIn:
                 self._at(name).symlink_to(target)
 
     def _write_accounts(self) -> list[str]:
-        """The node's, then the image's; and one for the container's user, as initdb demands."""
+        """Write passwd and group files with the node's, the image's and the container's users.
+
+        PostgreSQL's initdb requires an entry for the user that runs it.
+        """
         if self._image.account is None:
             return []
         name, number = self._image.account

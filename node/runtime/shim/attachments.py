@@ -1,11 +1,11 @@
-"""Clients of a container's own process: they get what it prints, and it gets what they type.
+"""Attaches clients to the standard streams of a container's main process.
 
     process --pipe--> Pump --> log                 client's pipe --> Pump --> Outlet --> process
                           `--> Outlet --> client's pipe
 
-A slow client slows the container down, as with every container engine, and loses nothing.
-The end of its input closes that of a process with `stdin_once`; otherwise it detaches the client,
-as in containerd.
+A slow client slows the container down, as with every container engine, and loses nothing. The end
+of a client's input closes the stdin of a process with `stdin_once`; otherwise it detaches the
+client, as in containerd.
 """
 
 import asyncio
@@ -36,10 +36,10 @@ class _Input:
 
 
 class Attachment:
-    """One client of one process."""
+    """One client that is attached to a container's process."""
 
     def __init__(self, process: Supervised, streams: Descriptors, *, types: bool) -> None:
-        """`types`: the client has input for the process; otherwise it only listens."""
+        """`types` says whether the client sends input; otherwise it only receives output."""
         stdin, stdout, stderr = streams.take()
         self._process = process
         self._detached = False
@@ -83,7 +83,7 @@ class Attachment:
             pump.copies = [outlet for outlet in pump.copies if outlet not in self._outlets]
 
     def close(self) -> None:
-        """Let go of the client, who may be gone."""
+        """Detach the client, which may already be gone."""
         for outlet in self._outlets:
             outlet.close()
         self._unsubscribe()

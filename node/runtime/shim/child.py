@@ -31,11 +31,11 @@ from podling.node.runtime.shim.protocol import ProcessSpec
 from podling.node.runtime.shim.sockets import seccomp
 
 EXIT_SETUP = 128
-"""What surrounds the command could not be set up (containerd's StartError)."""
+"""The exit code when setup fails before the command runs (containerd's StartError)."""
 EXIT_NOT_FOUND = 127
 EXIT_NOT_EXECUTABLE = 126
 INTERPRETERS_MAX = 5
-"""How many `#!` lines Linux follows in one exec."""
+"""The most `#!` lines that Linux follows in one exec."""
 
 _RESET_SIGNALS = tuple(set(signal.Signals) - {signal.SIGKILL, signal.SIGSTOP})
 _SHEBANG = re.compile(rb"#![ \t]*([^ \t\n\0]+)")
@@ -47,7 +47,7 @@ class ChildPlan:
 
     spec: ProcessSpec
     namespaces: Namespaces | None
-    """None: it stays in the shim's."""
+    """The namespaces to join or create; None leaves the child in the shim's."""
     stdin: int
     stdout: int
     stderr: int
@@ -55,19 +55,19 @@ class ChildPlan:
 
 @dataclass(frozen=True, slots=True)
 class Child:
-    """A process that waits for its go. The caller closes both descriptors."""
+    """A forked child that waits for the signal to exec. The caller closes both descriptors."""
 
     pid: int
     status: int
-    """Reads end of file when the command runs, or the JSON of a failure."""
+    """The pipe that reaches end of file when the command runs, or carries a failure as JSON."""
     go: int
-    """Write one byte to let it exec; close without a byte to let it end."""
+    """The pipe to the child: write one byte to let it exec, or close it to make it exit."""
     calls: socket.socket | None = None
-    """Once the command runs, has the descriptor that tells of its sockets (`seccomp.watch`)."""
+    """Once the command runs, this carries the listener for its socket calls (`seccomp.watch`)."""
 
 
 def fork(plan: ChildPlan) -> Child:
-    """Make a child that has everything but its go. Raises OSError if the fork fails."""
+    """Fork a child that sets itself up and waits to exec. Raises OSError if the fork fails."""
     status_read, status_write = os.pipe2(os.O_CLOEXEC)
     go_read, go_write = os.pipe2(os.O_CLOEXEC)
     pid_read, pid_write = os.pipe2(os.O_CLOEXEC)
@@ -94,7 +94,7 @@ def fork(plan: ChildPlan) -> Child:
 
 
 def failure(report: bytes) -> str:
-    """What the child wrote to `status`, as a text for people; empty if the command runs."""
+    """Return the error message that a child wrote to `status`, or "" if its command runs."""
     if not report:
         return ""
     try:
@@ -155,7 +155,7 @@ def _isolate(plan: ChildPlan) -> None:
 
 
 def _have_sockets_watched(calls: socket.socket) -> None:
-    """Not everywhere possible: then the container's sockets are like any other program's."""
+    """Send the shim a seccomp listener for socket calls; if unsupported, they go unredirected."""
     with contextlib.suppress(OSError):
         listener = seccomp.watch()
         socket.send_fds(calls, [b"l"], [listener])
@@ -176,10 +176,10 @@ def _candidates(spec: ProcessSpec) -> list[str]:
 
 
 def _is_shim(path: str) -> bool:
-    """Whether it, or its interpreter, leads out of the container by /proc/self/exe.
+    """Return whether a program, or its interpreter, escapes the container by /proc/self/exe.
 
-    A running container can swap the command between this check and the exec; what protects the
-    node's file then is `read_only_python` (CVE-2019-5736).
+    A running container can swap the command between this check and the exec; `read_only_python`
+    then protects the node's file (CVE-2019-5736).
     """
     with contextlib.suppress(OSError):
         for _ in range(INTERPRETERS_MAX + 1):
@@ -199,7 +199,7 @@ def _is_shim(path: str) -> bool:
 
 
 def _exec(spec: ProcessSpec) -> tuple[int, str]:
-    """Only returns if it fails: exit code and text, as shells and container engines give them."""
+    """Exec the command. On failure, return the exit code and message that a shell would give."""
     name = spec.argv[0]
     refused: OSError | None = None
     for candidate in _candidates(spec):

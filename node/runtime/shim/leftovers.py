@@ -1,13 +1,13 @@
-"""Ending what a dead shim left behind.
+"""Kills the processes that a dead shim left behind.
 
-A container's first process dies with its shim (PR_SET_PDEATHSIG); its children need not. They
-are in the node's cgroup. Without one they are found by three signs, each safe against a process id
-that has been used again:
+A container's first process dies with its shim (PR_SET_PDEATHSIG), but its children may not. They
+are found in the node's cgroup. Without one, they are found by three signs, each safe against PID
+reuse:
 
 * the environment marker that every process below a shim is started with;
-* the session of a first process that still lives and has the recorded start time;
-* the session of a first process that is gone, if it began after that process did and the machine
-  has not made enough processes since to use an id twice.
+* the session of a first process that is still alive and has the recorded start time;
+* the session of a first process that is gone, if it began after that process did and the
+  machine has not forked often enough since to reuse a PID.
 """
 
 import os
@@ -22,10 +22,10 @@ from podling.node.runtime.shim.process_table import Stat
 from podling.node.runtime.shim.protocol import ProcessRecord
 
 ROUNDS = 20
-"""A process may fork while its siblings are being killed; a fork storm is given up on then."""
+"""The most rounds of killing. Processes may fork meanwhile, and a fork storm is then left."""
 
 CGROUP_ROUNDS, CGROUP_PAUSE = 500, 0.02
-"""Looks at a cgroup that is being emptied, and the seconds between them: v1 has no notification."""
+"""The number of checks on a cgroup being emptied, and the seconds between; v1 cannot notify."""
 
 END_TIMEOUT = 2.0
 """Seconds to wait for a killed process to be gone."""
@@ -54,7 +54,7 @@ def kill_leftovers(state_dir: Path) -> int:
 
 
 def remove_cgroup(files: ProcessFiles) -> int:
-    """Kill what is in the node's cgroup and remove it; returns how many processes. Blocks."""
+    """Kill the processes in the node's cgroup, remove it, and return their number. Blocks."""
     cgroup = Cgroup(files.load_cgroup())
     count = len(cgroup.processes())
     for _ in range(CGROUP_ROUNDS):

@@ -70,22 +70,22 @@ def die_with_parent() -> None:
 
 
 def adopt_orphans() -> None:
-    """Become the parent of every descendant whose own parent ends."""
+    """Become a subreaper: the parent of every descendant whose own parent ends."""
     _check(_libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl(PR_SET_CHILD_SUBREAPER)")
 
 
 def forbid_new_privileges() -> None:
-    """No exec from here on gains privileges (setuid programs, file capabilities)."""
+    """Prevent later execs from gaining privileges by setuid bits or file capabilities."""
     _check(_libc.prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "prctl(PR_SET_NO_NEW_PRIVS)")
 
 
 def withhold_capability(number: int) -> None:
-    """No exec from here on gives this capability, also to root; needs CAP_SETPCAP."""
+    """Drop a capability from the bounding set, so no exec grants it. Needs CAP_SETPCAP."""
     _check(_libc.prctl(PR_CAPBSET_DROP, number, 0, 0, 0), "prctl(PR_CAPBSET_DROP)")
 
 
 def remove_capabilities(numbers: Iterable[int]) -> None:
-    """Remove them from the effective and permitted sets, and empty the inheritable set."""
+    """Remove capabilities from the effective and permitted sets, and empty the inheritable set."""
     header = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION_3, 0)
     sets = (ctypes.c_uint32 * 6)()  # effective, permitted, inheritable: low halves, then high
     _check(_libc.capget(header, sets), "capget")
@@ -105,12 +105,12 @@ def create_files_as(user: int, group: int) -> None:
 
 
 def forbid_tracing() -> None:
-    """Until the next exec, reading this process's memory takes CAP_SYS_PTRACE."""
+    """Require CAP_SYS_PTRACE for reading this process's memory, until the next exec."""
     _check(_libc.prctl(PR_SET_DUMPABLE, 0, 0, 0, 0), "prctl(PR_SET_DUMPABLE)")
 
 
 def load_seccomp_filter(program: bytes) -> None:
-    """`program` is classic BPF. Needs CAP_SYS_ADMIN, or `forbid_new_privileges` before."""
+    """Load a classic BPF seccomp filter. Needs CAP_SYS_ADMIN, or `forbid_new_privileges` first."""
     buffer = ctypes.create_string_buffer(program)
     header = struct.pack("HP", len(program) // 8, ctypes.addressof(buffer))
     _check(_libc.prctl(PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, header, 0, 0), "seccomp")
@@ -174,7 +174,7 @@ def set_namespace(fd: int, kind: int) -> None:
 
 
 def join_namespaces(paths: Iterable[str]) -> None:
-    """Enter them in this order. All are opened first: entering one can put others out of reach."""
+    """Enter namespaces in order. All are opened first, since entering one can hide the others."""
     for fd in [os.open(path, os.O_RDONLY) for path in paths]:
         set_namespace(fd, 0)
         os.close(fd)
@@ -213,12 +213,12 @@ def bind(source: str, target: str, *, read_only: bool = False) -> None:
 
 
 def set_read_only(tree: int, *, recursive: bool) -> None:
-    """`tree` is a descriptor of a mount point."""
+    """Make the mount behind the descriptor `tree` read-only."""
     _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, MS_RDONLY, 0)
 
 
 def set_propagation(tree: int, propagation: int) -> None:
-    """MS_PRIVATE, MS_SLAVE or MS_SHARED, for all of its mounts."""
+    """Set MS_PRIVATE, MS_SLAVE or MS_SHARED on all mounts of a tree."""
     _set_mount_attributes(tree, _AT_RECURSIVE, 0, propagation)
 
 
@@ -237,7 +237,7 @@ def _set_mount_attributes(
 
 
 def detach(target: str) -> None:
-    """Unmount it lazily, with the mounts below it."""
+    """Unmount `target` lazily, with the mounts below it."""
     _check(_libc.umount2(os.fsencode(target), MNT_DETACH), "umount", target)
 
 
@@ -253,7 +253,7 @@ def pivot_root(new_root: str) -> None:
 
 
 def read_memory(pid: int, address: int, length: int) -> bytes:
-    """What is at `address` of another process."""
+    """Read `length` bytes at `address` in another process's memory."""
     buffer = ctypes.create_string_buffer(length)
     copied = _copy_memory(_PROCESS_VM_READV, pid, address, buffer, length)
     return buffer.raw[:copied]
@@ -265,7 +265,7 @@ def write_memory(pid: int, address: int, data: bytes) -> None:
 
 
 def syscall(number: int, *arguments: int | bytes) -> int:
-    """Any system call that returns a number; bytes are passed by reference."""
+    """Make any system call that returns a number; bytes arguments are passed as pointers."""
     passed = [each if isinstance(each, bytes) else ctypes.c_long(each) for each in arguments]
     result: int = _libc.syscall(ctypes.c_long(number), *passed)
     if result < 0:
@@ -284,7 +284,9 @@ def describe(error: BaseException) -> str:
 def _copy_memory(
     number: int, pid: int, address: int, buffer: "ctypes.Array[ctypes.c_char]", length: int
 ) -> int:
-    """process_vm_readv(2) and process_vm_writev(2), of one piece."""
+    """Copy one buffer from or to another process, by process_vm_readv(2) or
+    process_vm_writev(2).
+    """
     own = struct.pack("PN", ctypes.addressof(buffer), length)
     other = struct.pack("PN", address, length)
     return syscall(number, pid, own, 1, other, 1, 0)

@@ -1,7 +1,7 @@
-"""The shim as a process: the one call that its starter makes, and its end.
+"""The entry point and shutdown of the shim process.
 
-SIGTERM and SIGINT stop every container, with a grace; SIGKILL kills them, too (the kernel
-does it), and `leftovers.kill_leftovers` kills what had left its parent by then.
+SIGTERM and SIGINT stop every container with a grace period. On SIGKILL the kernel kills the
+containers too, and `leftovers.kill_leftovers` later kills any processes that had left their parent.
 """
 
 import asyncio
@@ -30,12 +30,14 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ShimConfig:
-    """One node's shim."""
+    """The settings of one node's shim."""
 
     state_dir: Path
-    """Its memory; made if missing, used by one shim at a time."""
+    """The directory for the shim's state. It is created if missing, and used by one shim at a
+    time.
+    """
     socket_path: Path
-    """Where the CRI server finds it; at most 107 bytes, in a folder that exists."""
+    """The path of the shim's socket: at most 107 bytes, in a directory that exists."""
     stop_grace: float = 5.0
     """Seconds between SIGTERM and SIGKILL for each container when the shim is stopped."""
     mount_namespaces: bool = True
@@ -43,7 +45,7 @@ class ShimConfig:
     cgroups: bool = True
     """Whether to give containers cgroups, where one is delegated."""
     node_files: NodeFiles = field(default_factory=NodeFiles)
-    """What containers do not see, where the machine lets mounts be made."""
+    """The node's files that are hidden from containers, if mount namespaces are available."""
     limits: ShimLimits = field(default_factory=ShimLimits)
     wall_clock: WallClock = system_wall_clock
     ids: IdSource = random_uuid

@@ -1,13 +1,13 @@
-"""The shim's memory on disk: one small JSON file a process, and one for the shim itself.
+"""The shim's state on disk: one small JSON file per process, and one for the shim itself.
 
-    STATE_DIR/lock                    held (flock) by the shim that lives
+    STATE_DIR/lock                held (flock) by the running shim
     STATE_DIR/shim.json           {"version": 1, "marker": "…", "boot_id": "…", "forks": 123}
-    STATE_DIR/cgroup.json             {"version": 1, "directories": {…}}, of the node's cgroup
-    STATE_DIR/processes/ID.json       {"version": 1, "process": {…}}
+    STATE_DIR/cgroup.json         {"version": 1, "directories": {…}}, the node's cgroup
+    STATE_DIR/processes/ID.json   {"version": 1, "process": {…}}
 
-Files are 0600, folders 0700. A file is replaced in one step, so it is whole or absent, whenever the
-shim is killed. There is no fsync: after a loss of power no process is left to be found again.
-A file may then be empty, which counts as absent.
+Files have mode 0600, and directories 0700. Files are replaced atomically, so each is whole or
+absent whenever the shim is killed. There is no fsync, because no process survives a power loss. A
+file may then be empty, which counts as absent.
 """
 
 import json
@@ -25,8 +25,9 @@ log = logging.getLogger(__name__)
 VERSION = 1
 
 MARKER = "PODLING_CONTAINER"
-"""Environment variable of every process below a shim: `<shim's marker>/<process id>`. It
-finds those that left their parent and their session."""
+"""The environment variable of every process below a shim, set to `<shim's marker>/<process id>`. It
+identifies processes that left their parent and their session.
+"""
 
 
 class StateError(Exception):
@@ -35,18 +36,19 @@ class StateError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ShimIdentity:
-    """Which shim made the processes of a state folder, and when."""
+    """Identifies the shim that started the processes in a state directory, and when it did."""
 
     marker: str
-    """Unique; the first half of MARKER's value."""
+    """The shim's unique ID, which is the first half of MARKER's value."""
     boot_id: str
     forks: int
-    """The machine's fork count when the shim started, -1 if unknown: while fewer than
-    `process_table.ids_before_reuse()` came since, no process id was used twice."""
+    """The machine's fork count when the shim started, or -1 if unknown. No PID has been reused
+    while it has grown by less than `process_table.ids_before_reuse()`.
+    """
 
 
 class ProcessFiles:
-    """The files of one shim."""
+    """Reads and writes the state files of one shim."""
 
     def __init__(self, state_dir: Path) -> None:
         self._state_dir = state_dir
@@ -57,7 +59,7 @@ class ProcessFiles:
         self._processes.mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def load(self) -> list[ProcessRecord]:
-        """Every process remembered. Raises StateError."""
+        """Read all process records. Raises StateError."""
         if not self._processes.exists():
             return []
         return [
@@ -65,7 +67,7 @@ class ProcessFiles:
         ]
 
     def save(self, record: ProcessRecord) -> None:
-        """A full disk must not keep containers from ending: that is how it gets free again."""
+        """Write a process record. Errors are only logged, so containers can end on a full disk."""
         try:
             write_json(self._path(record.id), {"process": record.to_json()})
         except OSError as error:
@@ -75,7 +77,7 @@ class ProcessFiles:
         self._path(process_id).unlink(missing_ok=True)
 
     def load_identity(self) -> ShimIdentity | None:
-        """None if no shim ever ran here. Raises StateError."""
+        """Read the identity of the last shim, or None if none ever ran here. Raises StateError."""
         path = self._state_dir / "shim.json"
         if not is_written(path):
             return None
@@ -141,7 +143,7 @@ def is_written(path: Path) -> bool:
 
 
 def read_json(path: Path) -> dict[str, Any]:
-    """What `write_json` wrote. Raises StateError if it is anything else."""
+    """Read a file that `write_json` wrote. Raises StateError if it is anything else."""
     try:
         values = json.loads(path.read_bytes())
     except ValueError as error:

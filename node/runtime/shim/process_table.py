@@ -1,4 +1,4 @@
-"""Reading the kernel's process table: who lives, since when, below whom, in which session.
+"""Reads the kernel's process table: live processes, their start times, parents and sessions.
 
 A pid alone does not identify a process: it is reused. A process is therefore
 known by its id and its start time (field 22 of /proc/PID/stat, clock ticks since boot; proc(5)).
@@ -22,7 +22,7 @@ _OCTAL = re.compile(r"\\([0-7]{3})")
 
 @dataclass(frozen=True, slots=True)
 class Stat:
-    """What /proc/PID/stat has about one process."""
+    """The fields of /proc/PID/stat for one process."""
 
     pid: int
     state: str
@@ -36,7 +36,7 @@ class Stat:
 
 
 def stat(pid: int) -> Stat | None:
-    """None if there is no such process."""
+    """Read /proc/PID/stat, or return None if there is no such process."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             text = file.read()
@@ -69,7 +69,7 @@ def children(pid: int) -> list[int]:
 
 
 def descendants(pid: int) -> list[int]:
-    """Everything below `pid`, parents before children; threads' children are seen too."""
+    """Return all descendants of `pid`, parents first, including the children of its threads."""
     found: list[int] = []
     waiting = [pid]
     while waiting:
@@ -124,7 +124,7 @@ def environment_value(pid: int, name: str) -> str:
 
 
 def disposition(pid: int, number: int) -> Literal["default", "blocked", "handled"]:
-    """What a process does about a signal; `handled` if it catches, ignores or waits for it."""
+    """Return how a process treats a signal; `handled` if it catches, ignores or waits for it."""
     try:
         # sigwait(3) unblocks what it waits for, so that the masks do not show it.
         calls = [Path(f"/proc/{pid}/syscall").read_bytes()]
@@ -140,7 +140,7 @@ def disposition(pid: int, number: int) -> Literal["default", "blocked", "handled
 
 
 def in_mount_namespace(pid: int, namespace: int) -> bool:
-    """Whether a living process is in the one that the descriptor `namespace` refers to."""
+    """Return whether a live process is in the mount namespace behind the descriptor `namespace`."""
     try:
         return os.path.samestat(os.stat(f"/proc/{pid}/ns/mnt"), os.fstat(namespace))
     except OSError:
@@ -155,12 +155,12 @@ def mounts() -> dict[str, str]:
 
 
 def boot_id() -> str:
-    """Changes with every boot; start times and ids of another boot mean nothing."""
+    """Return the kernel's boot ID. Start times and PIDs from another boot are meaningless."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
 def forks_since_boot() -> int:
-    """How many processes and threads the machine has made, or -1 if it does not say."""
+    """Return the number of processes and threads created since boot, or -1 if it is unknown."""
     try:
         for line in Path("/proc/stat").read_bytes().splitlines():
             if line.startswith(b"processes "):
@@ -171,7 +171,7 @@ def forks_since_boot() -> int:
 
 
 def ids_before_reuse() -> int:
-    """At least this many forks must pass before the kernel hands out an id a second time."""
+    """Return a lower bound on the number of forks before the kernel reuses a PID."""
     try:
         return int(Path("/proc/sys/kernel/pid_max").read_text()) // 2
     except (OSError, ValueError):

@@ -24,10 +24,10 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 VERSION = 7
-"""Raised with every change that an older side would misread; both sides refuse another's."""
+"""The protocol version, raised with every incompatible change. Both sides require a match."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
-"""Bytes: an exec answer with 16 MiB of each output, in base64, and room to spare."""
+"""The largest frame in bytes; it fits an exec response with 16 MiB of each output in base64."""
 
 OOM_KILLED = "OOMKilled"
 STATUS_UNKNOWN = "ContainerStatusUnknown"
@@ -51,7 +51,7 @@ class ProtocolError(Exception):
 
 
 class ShimError(Exception):
-    """The shim refuses or failed a call; the text is for people."""
+    """The shim rejected or failed a call, with a code and a message."""
 
     def __init__(self, code: ErrorCode, message: str) -> None:
         super().__init__(message)
@@ -66,12 +66,12 @@ class Bind:
     target: str
     read_only: bool = False
     recursive_read_only: bool = False
-    """Mounts below it are read-only, too."""
+    """Whether the mounts below the target are read-only too."""
     propagation: Propagation = "private"
     layers: tuple[str, ...] = ()
-    """Of an image, as in `Root`; then `source` is a relative path in that image."""
+    """For an image volume, its layers as in `Root`; `source` is then a path in that image."""
     device: bool = False
-    """The source is a device that was assigned to the container."""
+    """Whether the source is a device that was assigned to the container."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,19 +79,19 @@ class SandboxSpec:
     """The namespaces that the containers of a pod share."""
 
     hostname: str = ""
-    """Empty: the node's."""
+    """The sandbox's hostname; empty keeps the node's."""
     network: str = ""
     """Path of a network namespace, which the sandbox keeps alive; empty: the node's."""
     host_ipc: bool = False
     shares_pids: bool = False
-    """It has a PID namespace for containers to join."""
+    """Whether the sandbox has a PID namespace for its containers to join."""
     sysctls: dict[str, str] = field(default_factory=dict)
-    """Only such as belong to its own namespaces: others would change the node."""
+    """The sysctls to set; only those of the sandbox's own namespaces, or the node would change."""
     mapped_ids: int = 0
-    """If not 0, it has a user namespace with this many users and groups; that needs root."""
+    """If not 0, the size of the sandbox's user namespace in users and groups, which needs root."""
     host_uid: int = 0
     host_gid: int = 0
-    """What user and group 0 of that namespace are on the node."""
+    """The IDs on the node to which user and group 0 of that namespace are mapped."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,14 +99,16 @@ class Root:
     """The root file system of a process in a sandbox."""
 
     changes: str = ""
-    """The folder for what the process writes; it need not exist."""
+    """The directory for the writable layer; it need not exist."""
     layers: tuple[str, ...] = ()
-    """An image's folders, side by side in one folder, the highest first; none: the node's files."""
+    """The image's layer directories, siblings and the highest first; none means the node's
+    files.
+    """
     home: str = ""
-    """A directory to create in it for the process's user."""
+    """A home directory to create in the root file system for the process's user."""
     read_only: bool = False
     privileged: bool = False
-    """It has all of the node's devices, and may write to /sys."""
+    """Whether the process gets all of the node's devices, and may write to /sys."""
     masked_paths: tuple[str, ...] = ()
     read_only_paths: tuple[str, ...] = ()
     writable_paths: tuple[str, ...] = ()
@@ -115,15 +117,17 @@ class Root:
 
 @dataclass(frozen=True, slots=True)
 class Resources:
-    """What limits a container's processes; 0 leaves a value as the shim has it."""
+    """The limits on a container's processes; 0 leaves a value as the shim has it."""
 
     cgroup: dict[str, str] = field(default_factory=dict)
-    """`Cgroup.directories` of one that exists; the shim removes it when the container has ended."""
+    """The `Cgroup.directories` of an existing cgroup, which the shim removes after the
+    container.
+    """
     oom_score_adj: int = 0
     data_bytes: int = 0
-    """RLIMIT_DATA."""
+    """The RLIMIT_DATA of the processes, in bytes."""
     user_tasks: int = 0
-    """RLIMIT_NPROC."""
+    """The RLIMIT_NPROC of the processes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,9 +139,9 @@ class ProcessSpec:
     """The whole environment; `PATH` in it finds `argv[0]`."""
     cwd: str
     log_path: str = ""
-    """Where output goes, in CRI's log format; empty: nowhere."""
+    """The file for output in CRI's log format; if empty, output is discarded."""
     sandbox: str = ""
-    """The id of the one that it joins. Empty: it gets no namespaces, and `root` does not apply."""
+    """The ID of the sandbox to join. If empty, there are no namespaces, and `root` is ignored."""
     root: Root = field(default_factory=Root)
     binds: tuple[Bind, ...] = ()
     pids: Pids = "node"
@@ -149,34 +153,35 @@ class ProcessSpec:
     groups: tuple[int, ...] = ()
     no_new_privileges: bool = False
     withheld: tuple[int, ...] = ()
-    """Numbers of the capabilities(7) that it can never have, also as root."""
+    """The numbers of the capabilities(7) that the process can never have, even as root."""
     seccomp: str = ""
-    """Its seccomp filter, classic BPF in hexadecimal; empty: none."""
+    """The seccomp filter, as classic BPF in hexadecimal; empty for none."""
     address: str = ""
-    """The pod's address of a loopback device that other pods use, too: its sockets get this one
-    when they ask for all addresses or for localhost. Empty: they are left alone."""
+    """The pod's IP on a shared loopback device, to which binds of 0.0.0.0 and localhost are
+    redirected. If empty, sockets are left alone.
+    """
     host_network: bool = False
-    """`address` is the node's, and localhost stays the machine's."""
+    """Whether `address` is the node's own, so that localhost stays the machine's."""
     stdin: bool = False
-    """Keep its standard input open for those who attach; otherwise it reads nothing."""
+    """Whether to keep standard input open for attaching clients; otherwise it is empty."""
     stdin_once: bool = False
-    """End that input with the first who attached."""
+    """Whether standard input closes when the first attached client's input ends."""
     terminal: bool = False
-    """It runs on a terminal of its own, and its output is one stream."""
+    """Whether the process runs on its own terminal, with its output as one stream."""
     resources: Resources = field(default_factory=Resources)
 
 
 @dataclass(frozen=True, slots=True)
 class ExecSpec:
-    """A command to run beside a process: in its mount namespace, as its user, with its marker."""
+    """A command to run in a container: in its mount namespace, as its user, with its marker."""
 
     argv: tuple[str, ...]
     env: dict[str, str]
     cwd: str
     timeout: float = 0.0
-    """Seconds; 0: none."""
+    """The timeout in seconds; 0 for none."""
     terminal: bool = False
-    """Its standard input is a terminal, which shall control its session."""
+    """Whether standard input is a terminal, which becomes the controlling one of the session."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,30 +199,31 @@ class ProcessRecord:
     id: str
     pid: int
     start_ticks: int
-    """Together with `pid` and the boot, names the process for ever."""
+    """The start time in clock ticks, which with `pid` and `boot_id` identifies the process."""
     boot_id: str
     started_at: int
     finished_at: int = 0
-    """0 while it runs."""
+    """The time at which the process ended; 0 while it runs."""
     exit_code: int = 0
-    """128 + n when signal n ended it; 127 and 126 when it was not found or could not be run; 128
-    when what should surround it could not be set up."""
+    """The exit code: 128 + n after signal n, 127 if the command was not found, 126 if it could not
+    be run, and 128 if its setup failed.
+    """
     signal: int = 0
     message: str = ""
-    """Why it never ran or how it was lost; empty after an ordinary end."""
+    """The reason why the process never ran, or was lost; empty after an ordinary exit."""
     reason: str = ""
     """OOM_KILLED or STATUS_UNKNOWN; empty where the exit code says it all."""
     ran: bool = False
     """Whether the exec took place."""
     has_namespace: bool = field(default=False)
-    """Whether it sees mounts of its own."""
+    """Whether the process has its own mount namespace."""
 
     def to_json(self) -> dict[str, Any]:
         return _fields(self)
 
 
 def record_from_json(values: Any) -> ProcessRecord:
-    """Raises ProtocolError if `values` is not a record of this version."""
+    """Parse a process record. Raises ProtocolError if it is not one of this version."""
     try:
         record = ProcessRecord(**values)
         wanted = (str, int, int, str, int, int, int, int, str, str, bool, bool)
@@ -261,7 +267,7 @@ def exec_from_json(values: dict[str, Any]) -> ExecSpec:
 
 
 def encode(message: dict[str, Any]) -> bytes:
-    """Its values may be this module's dataclasses, which `asdict` would take long to copy."""
+    """Encode a message as a frame. It may hold this module's dataclasses; `asdict` is too slow."""
     body = json.dumps(message, separators=(",", ":"), default=_fields).encode()
     if len(body) > FRAME_LIMIT:
         raise ProtocolError(f"a message of {len(body)} bytes is longer than {FRAME_LIMIT}")

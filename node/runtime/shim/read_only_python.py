@@ -2,10 +2,10 @@
 
     python -m podling.node.runtime.shim.read_only_python ARGUMENTS-OF-PYTHON
 
-A container is a fork of the shim, so it can come to hold the shim's /proc/self/exe, and through it
-change the node's file. The mount of that link is fixed at exec and inherited by forks, so whatever
-forks a shim starts here. runc's sealed copy in memory would not do: conda's and uv's Pythons find
-their libraries by their own path, which the mount therefore keeps.
+A container is a fork of the shim, so it could get hold of the shim's /proc/self/exe and modify the
+node's file through it. The mount behind that link is fixed at exec and inherited by forks, so any
+process that forks a shim starts here. runc's sealed copy in memory would not work, because conda's
+and uv's Pythons find their libraries by their own path; the mount keeps that path.
 """
 
 import contextlib

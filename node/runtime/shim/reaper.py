@@ -1,4 +1,4 @@
-"""Reaping: learning that processes ended, and taking along everything they leave behind.
+"""Reaps ended processes, and kills everything that they leave behind.
 
 What a container's first process leaves is in its cgroup. Without one it is found among the shim's
 own children, as the shim is the parent of every orphan below it (PR_SET_CHILD_SUBREAPER): in the
@@ -21,9 +21,9 @@ from podling.node.runtime.shim.supervised import Supervised
 log = logging.getLogger(__name__)
 
 UNKILLABLE = 2.0
-"""Seconds after which an end is reported although something of it still hangs in the kernel."""
+"""Seconds after which an exit is reported even though a leftover process hangs in the kernel."""
 RECHECK = 0.02
-"""Seconds between looks at remains: no SIGCHLD comes for those that have another parent."""
+"""Seconds between checks for leftover processes; those with another parent cause no SIGCHLD."""
 _NOT_FATAL = frozenset(
     {signal.SIGCHLD, signal.SIGCONT, signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN,
      signal.SIGTTOU, signal.SIGURG, signal.SIGWINCH}
@@ -31,7 +31,7 @@ _NOT_FATAL = frozenset(
 
 
 class Reaper:
-    """The children of this process. Takes SIGCHLD: no other code here may wait for children."""
+    """Reaps this process's children. It handles SIGCHLD, so no other code may wait for children."""
 
     def __init__(self, marker: str, on_ended: Callable[[Supervised], None]) -> None:
         """`on_ended` is called once for each supervised process, when nothing of it is left."""
@@ -39,7 +39,7 @@ class Reaper:
         self._on_ended = on_ended
         self._living: dict[int, Supervised] = {}
         self._ending: dict[int, Supervised] = {}
-        """First processes that were reaped, whose remains are being killed; by process id."""
+        """The reaped first processes whose leftover processes are being killed, by PID."""
         self._recheck = EarliestTimer(lambda _: self.reap())
 
     def start(self) -> None:
@@ -50,7 +50,7 @@ class Reaper:
         asyncio.get_running_loop().remove_signal_handler(signal.SIGCHLD)
 
     def add(self, process: Supervised) -> None:
-        """Call it before the process is given its go."""
+        """Start supervising a child. Call this before letting it exec."""
         self._living[process.pid] = process
         shares_pids = process.spec.sandbox and process.spec.pids != "container"
         if shares_pids and not process.is_exec and not process.cgroup:
@@ -58,8 +58,10 @@ class Reaper:
                 process.mount_namespace = os.open(f"/proc/{process.pid}/ns/mnt", os.O_RDONLY)
 
     def signal(self, process: Supervised, number: int) -> bool:
-        """Signal the first process; False if it has ended. Its id cannot have been used again:
-        it is reaped here only."""
+        """Signal a container's first process, or return False if it has ended.
+
+        Its PID cannot have been reused, because only this class reaps it.
+        """
         if process.exit_status is not None:
             return False
         if process.spec.pids == "container" and not process.spec.root.layers:
@@ -80,7 +82,7 @@ class Reaper:
         self._kill_each(process_table.descendants(os.getpid()))
 
     def reap(self) -> None:
-        """Reap what has ended."""
+        """Reap all children that have ended."""
         while True:
             try:
                 pid, status = os.waitpid(-1, os.WNOHANG)
@@ -108,7 +110,7 @@ class Reaper:
             self._kill_each([o.pid for o in self._living.values() if o.owner == process.owner])
 
     def _kill_remains(self, process: Supervised) -> bool:
-        """Kill what `process` left; whether there was anything."""
+        """Kill the processes that `process` left behind, and return whether there were any."""
         if cgroup := process.cgroup:
             return cgroup.kill()
         if process.spec.pids == "container":
@@ -168,9 +170,10 @@ class Reaper:
 
 
 def _take_default_action(process: Supervised, number: int) -> None:
-    """The kernel drops a signal to PID 1 that would kill any other process (pid_namespaces(7)).
+    """Emulate a signal's default action for PID 1, for which the kernel drops it.
 
-    Images are built for that. The node's own programs are not, and stop alike at every level.
+    Images expect that behavior of pid_namespaces(7). The node's own programs do not, and must stop
+    in the same way at every isolation level.
     """
     if process.exit_status is not None or number in _NOT_FATAL:
         return

@@ -1,4 +1,4 @@
-"""The shim's part in limiting resources: the node's cgroup, and a new process entering its own."""
+"""The shim's part in resource limits: creates the node's cgroup, and puts children into theirs."""
 
 import contextlib
 import json
@@ -36,17 +36,22 @@ def create_node_cgroup(files: ProcessFiles, marker: str) -> dict[str, str]:
 
 
 def no_cgroup(reason: str) -> dict[str, str]:
-    """The capabilities of a node that has none."""
+    """Return the capabilities of a node without cgroups, with the reason."""
     return {"cgroup": "{}", "cgroup_controllers": "", "cgroup_reason": reason}
 
 
 def allow_many_files() -> None:
-    """The shim holds several for each container, and servers expect a container engine's limit."""
+    """Raise the open file limit, for the shim's descriptors and for servers that expect a high
+    one.
+    """
     _set_soft_limit(resource.RLIMIT_NOFILE, OPEN_FILES)
 
 
 def prepare(resources: Resources) -> list[int]:
-    """After the fork, while the node's files are in sight. Returns what `join_cgroup` needs."""
+    """In the child, while it sees the node's files, set its OOM score and rlimits.
+
+    Returns the descriptors that `join_cgroup` needs.
+    """
     if resources.oom_score_adj:
         # Lowering it takes CAP_SYS_RESOURCE. Without, it stays the lowest among the pods.
         with (
@@ -63,7 +68,7 @@ def prepare(resources: Resources) -> list[int]:
 
 
 def join_cgroup(descriptors: list[int], spec: ProcessSpec) -> None:
-    """When its root is built: under a low CPU limit, that would take seconds."""
+    """Join the container's cgroup. This follows building the root, which a CPU limit would slow."""
     for fd in descriptors:
         os.write(fd, b"0")
         os.close(fd)
@@ -72,7 +77,7 @@ def join_cgroup(descriptors: list[int], spec: ProcessSpec) -> None:
 
 
 def has_cgroup_namespace(spec: ProcessSpec) -> bool:
-    """Whether it sees its own cgroup as the root; a privileged container sees the node's."""
+    """Return whether a container sees its cgroup as the root; a privileged one sees the node's."""
     return bool(spec.sandbox and spec.resources.cgroup and not spec.root.privileged)
 
 

@@ -1,4 +1,4 @@
-"""The shim's socket: frames in, `Shim` calls, frames out."""
+"""The shim's socket server, which turns request frames into calls of `Shim`."""
 
 import asyncio
 import base64
@@ -18,7 +18,7 @@ from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 log = logging.getLogger(__name__)
 
 SOCKET_PATH_LIMIT = 107
-"""Bytes of a Unix socket's path (unix(7): sun_path, with its final zero)."""
+"""The longest Unix socket path in bytes (unix(7): sun_path, less its final zero)."""
 
 UNSENT_LIMIT = 4 * protocol.FRAME_LIMIT
 """Bytes that a connection may leave unread before it is cut off."""
@@ -27,7 +27,7 @@ STREAMS = 3
 """Descriptors that may come with a connection: standard input, output and error."""
 
 PAUSE = 0.1
-"""Seconds until it is tried again when no connection can be accepted, for want of files mostly."""
+"""Seconds to pause after a failed accept, which usually means that descriptors ran out."""
 
 
 class ShimServer:
@@ -41,7 +41,7 @@ class ShimServer:
         self._listener: socket.socket | None = None
 
     async def start(self, shim: Shim) -> None:
-        """Raises OSError if the socket cannot be bound."""
+        """Start listening. Raises OSError if the socket cannot be bound."""
         if len(os.fsencode(self._path)) > SOCKET_PATH_LIMIT:
             raise OSError(f"socket path {self._path} is longer than {SOCKET_PATH_LIMIT} bytes")
         self._shim = shim
@@ -63,7 +63,7 @@ class ShimServer:
         self._path.unlink(missing_ok=True)
 
     def tell_ended(self, record: ProcessRecord) -> None:
-        """Send an end to every connection that watches."""
+        """Report a process's exit to every connection that watches."""
         for connection in self._connections:
             if connection.watches:
                 connection.send({"exited": record.to_json()})
@@ -105,7 +105,7 @@ class ShimServer:
 
 
 async def _first_byte(accepted: socket.socket) -> tuple[bytes, Descriptors]:
-    """Wait for it, and take the descriptors that come with it: no transport of asyncio does."""
+    """Read a connection's first byte with the descriptors sent along, which asyncio cannot do."""
     loop = asyncio.get_running_loop()
     readable = asyncio.Event()
     loop.add_reader(accepted, readable.set)
@@ -130,7 +130,7 @@ async def _open(
 
 
 class _Connection:
-    """One client. Closing it ends the commands that it runs, but no container."""
+    """One client connection. Closing it ends the commands that it runs, but no container."""
 
     def __init__(
         self,
@@ -139,7 +139,7 @@ class _Connection:
         tasks: TaskSet,
         streams: Descriptors,
     ) -> None:
-        """`streams` came with it, and are closed with it."""
+        """`streams` are the descriptors that came with the connection, and are closed with it."""
         self._shim = shim
         self._streams = streams
         self.writer = writer

@@ -49,22 +49,24 @@ OnEnded = Callable[[ProcessRecord], None]
 
 @dataclass(frozen=True, slots=True)
 class ShimLimits:
-    """The bounds of what one shim does."""
+    """The limits on one shim's logs, command output and processes."""
 
     log_bytes: int = 256 * 1024 * 1024
-    """Size at which a log is rotated here. The kubelet does it much earlier, unless it is down."""
+    """The size at which the shim rotates a log. The kubelet does so much earlier, unless it is
+    down.
+    """
     log_files: int = 2
-    """Files kept of one container, with the current one."""
+    """The number of log files kept for one container, including the current one."""
     log_rate: int = 8 * 1024 * 1024
     """Bytes a second that each stream of a container may add to its log."""
     exec_output_bytes: int = 16 * 1024 * 1024
-    """What is kept of each output of a command run beside a container."""
+    """The most bytes that are kept of each output of an exec command."""
     processes: int = 2000
-    """Containers and commands at one time."""
+    """The most containers and exec commands at one time."""
 
 
 class Shim:
-    """All processes of one node. Lives on one event loop, in the process's main thread."""
+    """Manages all container processes of one node, on one event loop in the main thread."""
 
     def __init__(
         self,
@@ -76,7 +78,7 @@ class Shim:
         on_ended: OnEnded,
         node_files: NodeFiles,
     ) -> None:
-        """`way`: how mounts work here. `on_ended` is called once for every process that ended."""
+        """`way` is how mount namespaces are created; `on_ended` is called once for each exit."""
         self._limits = limits
         self._files = files
         self._marker = reaper_marker
@@ -88,14 +90,14 @@ class Shim:
         self._records: dict[str, ProcessRecord] = {}
         self._running: dict[str, Supervised] = {}
         self._starting: set[str] = set()
-        """Processes of which it is not known yet whether their exec takes place."""
+        """The processes whose exec has not yet succeeded or failed."""
         self._execs: set[int] = set()
         self._reaper = Reaper(reaper_marker, self._process_ended)
         self._null = -1
         self._closing = False
 
     def open(self, remembered: Sequence[ProcessRecord]) -> None:
-        """Begin to reap. Of what an earlier shim left running, nothing lives any more."""
+        """Start reaping, and record the processes that an earlier shim left running as ended."""
         self._null = standard_streams.open_null()
         for record in remembered:
             if not record.finished_at:
@@ -122,10 +124,10 @@ class Shim:
         return list(self._records.values())
 
     async def start(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
-        """Start a process; returns when its command runs.
+        """Start a process, and return once its command runs. This call must not be canceled.
 
-        Raises ShimError: `exists`, `invalid`, or `start_failed`, and then the process is
-        remembered as ended, with the exit code and message of the failure. Never to be cancelled.
+        Raises ShimError: `exists`, `invalid`, or `start_failed`. In the last case the process is
+        recorded as ended, with the exit code and message of the failure.
         """
         if process_id in self._records:
             raise ShimError("exists", f"process {process_id} exists already")
@@ -182,12 +184,12 @@ class Shim:
     async def exec(
         self, process_id: str, spec: ExecSpec, streams: Descriptors | None = None
     ) -> ExecResult:
-        """Run a command beside a process and return what it printed.
+        """Run a command in a container, and return its result.
 
-        `streams`: its standard input, output and error, closed here once it has them. Without
-        them it reads nothing, and what it prints is in the result.
+        `streams` are its standard input, output and error, which are closed here once it has them.
+        Without them it has no input, and its output is in the result.
 
-        Ends it when the time-out passes, when the process ends, and when this call is cancelled.
+        The command is ended by its timeout, by the container's end, or by canceling this call.
         Raises ShimError: `not_found`, `not_running`, `start_failed`.
         """
         record = self._record(process_id)
@@ -224,11 +226,11 @@ class Shim:
         return ExecResult(code, out.content(), err.content(), timed_out)
 
     async def attach(self, process_id: str, streams: Descriptors, *, types: bool) -> None:
-        """Connect a client's descriptors to a process, until it ended and its output is written.
+        """Connect a client's descriptors to a process, until it has ended and its output is
+        written.
 
-        `types`: the client has input for the process.
-
-        Cancelling this lets go of the client. Raises ShimError `not_found`, `not_running`.
+        `types` says whether the client sends input. Canceling this call detaches the client. Raises
+        ShimError: `not_found`, `not_running`.
         """
         attachment = Attachment(self._running_process(process_id), streams, types=types)
         try:
@@ -237,7 +239,9 @@ class Shim:
             attachment.close()
 
     def resize(self, process_id: str, width: int, height: int) -> None:
-        """Of its terminal, in characters. Raises ShimError `not_found`, `not_running`."""
+        """Resize a process's terminal, in characters. Raises ShimError `not_found`,
+        `not_running`.
+        """
         process = self._running_process(process_id)
         if process.terminal >= 0:
             size = struct.pack("HHHH", height, width, 0, 0)
@@ -251,7 +255,9 @@ class Shim:
             self._files.delete(process_id)
 
     def reopen_log(self, process_id: str) -> None:
-        """Go on in a new log file. Raises ShimError `not_found`, `not_running`, `internal`."""
+        """Reopen a log file after rotation. Raises ShimError `not_found`, `not_running`,
+        `internal`.
+        """
         process = self._running_process(process_id)
         if process.log_file is not None:
             try:
@@ -296,7 +302,7 @@ class Shim:
     def _child_plan(
         self, process_id: str, spec: ProcessSpec, container: int = 0
     ) -> child.ChildPlan:
-        """`container`: for an executed command, the pid of its container."""
+        """Return the plan for a new child; for an exec, `container` is the container's PID."""
         spec = replace(spec, env={**spec.env, MARKER: f"{self._marker}/{process_id}"})
         namespaces = None
         if spec.sandbox:
@@ -336,7 +342,7 @@ class Shim:
             self._settle(process)
 
     def _settle(self, process: Supervised) -> None:
-        """Nothing of the process is left: record its end, and report it."""
+        """Record and report a process's exit, once nothing of it is left."""
         record = self._records[process.owner]
         assert process.exit_status is not None
         record.exit_code, record.signal = decode_status(process.exit_status)
@@ -377,7 +383,7 @@ def _same_file(one: str, other: str) -> bool:
 
 
 async def _let_go(made: child.Child, spec: ProcessSpec, records: ListenRecords) -> str:
-    """Let the child exec; returns what failed, or the empty text when it runs."""
+    """Let a child exec, and return its error message, or "" if its command runs."""
     try:
         os.write(made.go, b"g")
     except BrokenPipeError:

@@ -1,4 +1,4 @@
-"""One process that the shim watches: a container's first process, or a command beside it."""
+"""One process that the shim supervises: a container's first process, or an exec command."""
 
 import asyncio
 import os
@@ -12,36 +12,36 @@ from podling.node.runtime.shim.stdio.output import LogFile, Pump
 
 @dataclass(slots=True)
 class Supervised:
-    """A process of the shim's own making, from fork until nothing of it is left."""
+    """A process that the shim forked, tracked until nothing of it is left."""
 
     pid: int
     owner: str
-    """The container that it belongs to: its own id, or that of the container it was run beside."""
+    """The ID of the container that the process is, or runs in."""
     spec: ProcessSpec
-    """What the container was started with."""
+    """The spec that the container was started with."""
     is_exec: bool = False
-    """A command run beside the container's first process."""
+    """Whether this is an exec command, rather than the container's first process."""
     pumps: list[Pump] = field(default_factory=list)
     exit_status: int | None = None
     """The status from waitpid(2); None while the first process lives."""
     ended: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the process and everything it left are gone."""
     settled: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when that end is also remembered; of a container's first process only."""
+    """Set once the exit is also recorded; used only for a container's first process."""
     kill_timer: asyncio.TimerHandle | None = None
     log_file: LogFile | None = None
     stdin: Outlet | None = None
-    """Its standard input, if it was started with one."""
+    """The process's standard input, if it was started with one."""
     terminal: int = -1
-    """Descriptor of its terminal, which belongs to its pump; -1: none."""
+    """The descriptor of the process's terminal, which its pump owns; -1 if it has none."""
     fatal_signal: int = 0
-    """The signal in whose place it was sent SIGKILL."""
+    """The signal whose default action was emulated by sending SIGKILL."""
     mount_namespace: int = -1
-    """A descriptor, if its descendants can be recognized by nothing else."""
+    """A descriptor of the process's mount namespace, if only that identifies its descendants."""
 
     @property
     def cgroup(self) -> Cgroup:
-        """The one that ends with it: none for a command, which is a guest in its container's."""
+        """The cgroup that ends with this process; none for an exec, which uses its container's."""
         return Cgroup({} if self.is_exec else self.spec.resources.cgroup)
 
     def drain(self) -> None:

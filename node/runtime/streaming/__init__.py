@@ -1,5 +1,6 @@
-"""CRI's streaming server: what a client types, reads and forwards, to processes and ports.
+"""CRI's streaming server, which connects clients to processes and ports: exec, attach,
+port-forward.
 
-What may live here implements the protocols that kubelets and their clients use with a runtime's
-streaming URL. What a container is, `node/runtime/cri` knows; who may come in, the kubelet.
+This package implements the protocols that kubelets and their clients use with a runtime's streaming
+URL. Containers belong to `node/runtime/cri`, and authorization to the kubelet.
 """

@@ -25,7 +25,7 @@ RESIZE: Final = 4
 CLOSE: Final = 255
 
 V1 = "channel.k8s.io"
-"""Its channel ERROR has the text of a failure, not a Status."""
+"""The first protocol version, whose ERROR channel carries plain text instead of a Status."""
 WEB_SOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", V1)
 SPDY_PROTOCOLS = ("v4.channel.k8s.io",)
 STREAM_TYPES = {
@@ -45,7 +45,7 @@ OnData = Callable[[int, bytes], Awaitable[None]]
 
 
 class CommandClient(Protocol):
-    """Raises OSError when the client is gone, unless documented otherwise."""
+    """An exec or attach client. Its methods raise OSError if it is gone, unless noted otherwise."""
 
     async def receive(self, on_data: OnData) -> None:
         """Deliver what the client sends on STDIN and RESIZE; returns when it is gone."""
@@ -57,13 +57,13 @@ class CommandClient(Protocol):
 
 
 class WebSocketClient:
-    """Implements CommandClient."""
+    """A `CommandClient` that speaks Kubernetes' WebSocket channel protocols."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
 
     async def greet(self, wanted: Wanted) -> None:
-        """An empty message on the first channel: older clients wait for it."""
+        """Send an empty message on the first channel, which older clients wait for."""
         first = STDOUT if wanted.stdout else STDERR if wanted.stderr else ERROR
         await self.send(first, b"")
 
@@ -88,7 +88,7 @@ class WebSocketClient:
 
 
 class SpdyClient:
-    """Implements CommandClient."""
+    """A `CommandClient` that speaks SPDY."""
 
     def __init__(self, connection: Connection, wanted: Wanted) -> None:
         self._connection = SpdyConnection(connection, self._opened)

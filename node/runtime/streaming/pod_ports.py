@@ -1,7 +1,8 @@
-"""Where the ports of a pod are: at its address, or where only its own processes look for them.
+"""Connects to a pod's ports: at its IP, or on a localhost that only its processes use.
 
-Pods without a network namespace share the machine's loopback interface. There a server on 127.0.0.1
-is a pod's only if one of its processes holds the socket; no other one can be reached through a pod.
+Pods without a network namespace share the machine's loopback interface. A server on 127.0.0.1
+counts as a pod's only if one of its processes holds the socket; no other can be reached through
+that pod.
 """
 
 import asyncio
@@ -26,13 +27,13 @@ class PodPorts:
     def __init__(
         self, address: str, processes: Callable[[], Iterable[int]], own_namespace: bool = False
     ) -> None:
-        """`processes`: the pids of all that run in it."""
+        """`processes` provides the PIDs of all processes in the pod."""
         self.address = address
         self._processes = processes
         self._own_namespace = own_namespace
 
     async def connect(self, port: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Raises OSError, also when it takes too long."""
+        """Connect to a port of the pod. Raises OSError, also on a timeout."""
         if not port.isdecimal() or not 0 < int(port) < 65536:
             raise OSError(f"{port!r} is no port")
         async with asyncio.timeout(CONNECT_SECONDS):
@@ -76,7 +77,7 @@ def loopback_address(processes: Iterable[int], port: int) -> str | None:
 
 
 def _loopback_listeners(port: int) -> Iterator[tuple[str, str]]:
-    """Inode and address of each."""
+    """Yield the inode and address of each socket that listens on this loopback port."""
     for path, family in _TABLES.items():
         try:
             with open(path) as table:
@@ -92,7 +93,7 @@ def _loopback_listeners(port: int) -> Iterator[tuple[str, str]]:
 
 
 def _address(packed: str, family: int) -> str:
-    """Written by the kernel as 32-bit words in native byte order, which is little-endian."""
+    """Decode an address from /proc/net, which has 32-bit words in little-endian order."""
     words = (packed[at : at + 8] for at in range(0, len(packed), 8))
     return socket.inet_ntop(family, b"".join(bytes.fromhex(word)[::-1] for word in words))
 

@@ -1,4 +1,4 @@
-"""Ports of a pod, reached through a connection of a client.
+"""Port forwarding from a client's connection to the ports of a pod.
 
 SPDY/3.1    `portforward.k8s.io`: for each connection two streams with one `requestid`, of the
             `streamtype` error and data, and the `port`
@@ -31,7 +31,7 @@ class SpdyForwarding:
     def __init__(self, pod: PodPorts) -> None:
         self._pod = pod
         self._errors: dict[str, SpdyStream] = {}
-        """By request, of those whose data stream has not come."""
+        """The error streams whose data stream has not arrived yet, by request ID."""
         self._tasks = TaskSet("port-forward")
 
     async def serve(self, connection: Connection) -> None:
@@ -77,7 +77,7 @@ class SpdyForwarding:
 async def serve_web_socket(
     socket: web.WebSocketResponse, pod: PodPorts, ports: Sequence[int]
 ) -> None:
-    """Connects to all ports at once. Returns when the client, or every connection, has ended."""
+    """Forward all the ports over a WebSocket, until the client or every connection has ended."""
 
     def write(channel: int) -> Write:
         return lambda data: socket.send_bytes(bytes((channel,)) + data)
@@ -112,7 +112,7 @@ def explain(port: str, address: str, error: OSError) -> bytes:
 
 
 async def copy(reader: asyncio.StreamReader, write: Write) -> None:
-    """Until either side ends."""
+    """Copy data from `reader` to `write` until either side ends."""
     try:
         while data := await reader.read(PIECE):
             await write(data)

@@ -12,25 +12,25 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 PIECE = 32 << 10
-"""Bytes of one read."""
+"""The most bytes in one read."""
 PTMX = os.makedev(5, 2)
 TIOCSPTLCK, TIOCGPTPEER = 0x40045431, 0x5441
 
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """Which streams the client wants, as CRI's ExecRequest says it."""
+    """The streams that a client requests, as in CRI's ExecRequest."""
 
     stdin: bool
     stdout: bool
     stderr: bool
     terminal: bool = False
     container: int = 0
-    """The pid of the container in whose /dev/pts the terminal is to have its name."""
+    """The PID of the container in whose /dev/pts the terminal is created."""
 
 
 class Descriptor:
-    """One open file without a thread: it must be one that poll(2) can wait for."""
+    """Asynchronous I/O on a file descriptor, which poll(2) must support."""
 
     def __init__(self, fd: int) -> None:
         os.set_blocking(fd, False)
@@ -39,7 +39,7 @@ class Descriptor:
         self._draining = False
 
     async def read(self) -> bytes:
-        """What is there, or comes next; empty at the end."""
+        """Read available data, waiting for some if necessary. Returns empty bytes at the end."""
         while self._fd >= 0:
             try:
                 return os.read(self._fd, PIECE)
@@ -55,7 +55,7 @@ class Descriptor:
         return b""
 
     async def write(self, data: bytes) -> None:
-        """Raises BrokenPipeError when there is no reader."""
+        """Write all of `data`. Raises BrokenPipeError if there is no reader."""
         view = memoryview(data)
         while view:
             if self._fd < 0:
@@ -67,7 +67,9 @@ class Descriptor:
                 await self._wait(loop.add_writer, loop.remove_writer)
 
     def drain(self) -> None:
-        """Nothing more will be written to it: `read` gives what is left, and then the end."""
+        """Mark the writer as finished, so that `read` returns the remaining data and then the
+        end.
+        """
         self._draining = True
         self._wake()
 
@@ -103,14 +105,16 @@ class Descriptor:
 
 
 class ProcessStreams:
-    """What one process reads and prints; `close` gives everything back."""
+    """The runtime's ends of one process's standard streams; `close` releases them all."""
 
     def __init__(self, wanted: Wanted) -> None:
-        """Raises OSError if there are no descriptors left."""
+        """Open the pipes or the terminal. Raises OSError if no descriptors are left."""
         self._opened: list[int] = []
-        """The process's ends, until it has them."""
+        """The process's ends of the streams, until they are handed over."""
         self.stdout: Descriptor | None = None
-        """None: not requested. With a terminal it is all output."""
+        """The process's standard output, or all its output with a terminal; None if not
+        requested.
+        """
         self.stderr: Descriptor | None = None
         self._stdin: Descriptor | None = None
         self._terminal = -1
@@ -129,7 +133,7 @@ class ProcessStreams:
         return stdin, stdout, stderr
 
     async def type(self, data: bytes) -> None:
-        """Write to standard input; empty: its end. Without a reader it is dropped."""
+        """Write to standard input; empty data closes it. Without a reader the data is dropped."""
         if self._stdin is None:
             return
         try:
@@ -140,13 +144,13 @@ class ProcessStreams:
             self._stdin.close()
 
     async def resize(self, width: int, height: int) -> None:
-        """Of a terminal, in characters; anything else has no size."""
+        """Resize the terminal, in characters. Without a terminal this does nothing."""
         if self._terminal >= 0:
             size = struct.pack("HHHH", height, width, 0, 0)
             fcntl.ioctl(self._terminal, termios.TIOCSWINSZ, size)
 
     def drain(self) -> None:
-        """The process has ended: what it printed is left to be read, and nothing comes after."""
+        """Note that the process has ended, so its outputs end once the remaining data is read."""
         for output in (self.stdout, self.stderr):
             if output is not None:
                 output.drain()
@@ -189,7 +193,7 @@ class ProcessStreams:
 
 
 def _open_pty_in(container: int) -> tuple[int, int]:
-    """As `os.openpty`. The container controls the path, so only the right device is opened."""
+    """Like `os.openpty`, in a container. It controls the path, so the device is verified first."""
     flags = os.O_RDWR | os.O_NOCTTY | os.O_CLOEXEC
     with contextlib.ExitStack() as stack:
         found = os.open(f"/proc/{container}/root/dev/pts/ptmx", os.O_PATH | os.O_NOFOLLOW)

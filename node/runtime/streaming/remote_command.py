@@ -1,4 +1,4 @@
-"""A process and the client that talks to it, from its start to its exit code."""
+"""Serves one exec or attach session, from the start of the process to its exit code."""
 
 import asyncio
 import json
@@ -26,15 +26,15 @@ Resize = Callable[[int, int], Awaitable[None]]
 
 
 class CommandError(Exception):
-    """The process cannot be run, or was lost; the text is for people."""
+    """A command cannot be run, or its process was lost."""
 
 
 async def serve(
     client: CommandClient, wanted: Wanted, execute: Execute, resize: Resize | None = None
 ) -> None:
-    """Returns when the process has ended and the client knows, or when the client is gone.
+    """Run a command for a client, until its exit is reported or the client is gone.
 
-    With `resize` the process has a terminal of its own, if it has one, and gets none here.
+    If `resize` is given, the process manages any terminal itself, and none is created here.
     """
     streams = ProcessStreams(wanted if resize is None else replace(wanted, terminal=False))
     try:
@@ -64,7 +64,7 @@ async def serve(
 
 
 async def _run(execute: Execute, ends: tuple[int, int, int]) -> dict[str, Any]:
-    """The metav1.Status with the result."""
+    """Run the command, and return its result as a metav1.Status."""
     try:
         return status_of(await execute(*ends))
     except CommandError as error:
@@ -82,7 +82,7 @@ async def _take_input(client: CommandClient, streams: ProcessStreams, resize: Re
 
 
 def _size(data: bytes) -> tuple[int, int] | None:
-    """Width and height; None for what is no size, which upstream passes over, too."""
+    """Parse a resize message into width and height; None if invalid, which upstream ignores too."""
     try:
         size = json.loads(data)
         return int(size["Width"]) & 0xFFFF, int(size["Height"]) & 0xFFFF

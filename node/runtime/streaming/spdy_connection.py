@@ -15,29 +15,29 @@ from podling.node.runtime.streaming import spdy_frames as frames
 from podling.node.runtime.streaming.spdy_frames import SpdyError
 
 HELD_MAX = 1 << 20
-"""Bytes of one stream that wait for their reader."""
+"""The most unread bytes that are buffered for one stream."""
 STREAMS_MAX = 1000
 """Streams open at one time; one more ends the connection."""
 
 
 class SpdyStream:
-    """One stream of a client, both directions."""
+    """One bidirectional SPDY stream that a client opened."""
 
     def __init__(self, connection: "SpdyConnection", number: int, headers: Mapping[str, str]):
         self.headers = headers
-        """Names in lower case."""
+        """The stream's headers, with lowercase names."""
         self.number = number
         self._connection = connection
         self._pieces: deque[bytes] = deque()
         self._held = 0
         self._changed = asyncio.Condition()
         self.ended = False
-        """The client sends nothing more."""
+        """Whether the client has finished sending."""
         self.closed = False
-        """Nothing more is sent to the client."""
+        """Whether this side has finished sending."""
 
     async def read(self) -> bytes:
-        """What came next; empty at the end."""
+        """Return the next piece of data, or empty bytes at the end."""
         async with self._changed:
             await self._changed.wait_for(lambda: self._pieces or self.ended)
             if not self._pieces:
@@ -48,7 +48,7 @@ class SpdyStream:
             return piece
 
     async def write(self, data: bytes) -> None:
-        """Raises OSError when the client is gone or resets the stream."""
+        """Send data to the client. Raises OSError if it is gone or has reset the stream."""
         for start in range(0, len(data), frames.PIECE):
             if self.closed:
                 raise BrokenPipeError("the stream is closed")
@@ -64,7 +64,7 @@ class SpdyStream:
             self._connection.forget(self)
 
     async def received(self, data: bytes, *, last: bool) -> None:
-        """Waits while too much is held."""
+        """Queue data from the client, waiting while too much is unread."""
         async with self._changed:
             await self._changed.wait_for(lambda: self._held < HELD_MAX or self.ended)
             if data and not self.ended:
@@ -75,13 +75,13 @@ class SpdyStream:
         self._connection.forget(self)
 
     async def abort(self) -> None:
-        """Both directions are over: the client reset the stream, or is gone."""
+        """End both directions, because the client reset the stream or is gone."""
         self.closed = True
         await self.received(b"", last=True)
 
 
 class SpdyConnection:
-    """Reads frames until the client is gone."""
+    """The server side of one SPDY connection, which reads frames until the client is gone."""
 
     def __init__(self, connection: Connection, on_stream: Callable[[SpdyStream], None]) -> None:
         """`on_stream` is called for every stream that the client opens; it must not block."""
@@ -93,7 +93,7 @@ class SpdyConnection:
         self._streams: dict[int, SpdyStream] = {}
 
     async def run(self) -> None:
-        """Returns when the client is gone. Raises SpdyError if it is none."""
+        """Handle frames until the client is gone. Raises SpdyError if it does not speak SPDY."""
         try:
             while True:
                 head = frames.parse_head(await self._reader.readexactly(frames.HEAD_SIZE))
@@ -112,7 +112,7 @@ class SpdyConnection:
                 await stream.abort()
 
     async def send(self, frame: bytes) -> None:
-        """Raises OSError when the client is gone."""
+        """Send a frame. Raises OSError if the client is gone."""
         await http_upgrade.send(self._writer, frame)
 
     def forget(self, stream: SpdyStream) -> None:

@@ -22,13 +22,13 @@ GOAWAY: Final = 7
 FIN: Final = 1
 """Flag of the last frame that a side sends on a stream."""
 CANCEL: Final = 5
-"""Status of RST_STREAM: not wanted any more."""
+"""The RST_STREAM status for a stream that is no longer wanted."""
 
 HEAD_SIZE: Final = 8
 HEADERS_MAX: Final = 64 << 10
-"""Bytes of one header block when it is decompressed."""
+"""The largest header block in bytes, after decompression."""
 PIECE: Final = 32 << 10
-"""Bytes of a data frame that is sent."""
+"""The largest payload of a data frame that is sent, in bytes."""
 _CONTROL = 0x80000000
 _VERSION = 3
 
@@ -61,11 +61,11 @@ DICTIONARY: Final = (
     b"".join(_text(word.replace("_", " ").encode()) for word in _WORDS.split(" "))
     + _PHRASES.encode()
 )
-"""Section 2.6.10.1 of the draft."""
+"""The zlib dictionary for header blocks, from section 2.6.10.1 of the SPDY draft."""
 
 
 class SpdyError(Exception):
-    """The peer sent what is no SPDY/3."""
+    """The peer sent data that is not valid SPDY/3."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,16 +73,16 @@ class Head:
     """The first eight bytes of a frame."""
 
     kind: int
-    """Of a control frame; 0: data."""
+    """The type of a control frame; 0 for a data frame."""
     stream: int
-    """Of a data frame."""
+    """The stream ID of a data frame."""
     flags: int
     size: int
-    """Bytes that follow."""
+    """The length of the payload in bytes."""
 
 
 def parse_head(head: bytes) -> Head:
-    """Raises SpdyError."""
+    """Parse the first eight bytes of a frame. Raises SpdyError."""
     first, second = struct.unpack(">II", head)
     flags, size = second >> 24, second & 0xFFFFFF
     if not first & _CONTROL:
@@ -107,7 +107,7 @@ def reset(stream: int) -> bytes:
 
 
 class HeaderEncoder:
-    """The header blocks of one direction."""
+    """Compresses the header blocks that one side sends, as a single zlib stream."""
 
     def __init__(self) -> None:
         self._zlib = zlib.compressobj(zdict=DICTIONARY)
@@ -120,13 +120,13 @@ class HeaderEncoder:
 
 
 class HeaderDecoder:
-    """The header blocks of the other direction."""
+    """Decompresses the header blocks that one side receives, which form a single zlib stream."""
 
     def __init__(self) -> None:
         self._zlib = zlib.decompressobj(zdict=DICTIONARY)
 
     def decode(self, block: bytes) -> dict[str, str]:
-        """Names in lower case. Raises SpdyError."""
+        """Decode a header block, with lowercase names. Raises SpdyError."""
         try:
             plain = self._zlib.decompress(block, HEADERS_MAX)
         except zlib.error as error:

@@ -1,7 +1,7 @@
-"""Where the URLs of CRI's Exec, Attach and PortForward lead: an HTTP server on loopback.
+"""The loopback HTTP server behind the URLs that CRI's Exec, Attach and PortForward return.
 
-A URL names what was allowed by an unguessable token, and is good for one connection
-within URL_SECONDS. Its bearer needs no other permission, as with every CRI runtime.
+Each URL holds an unguessable token for one request, and is valid for one connection within
+URL_SECONDS. Its bearer needs no other permission, as with every CRI runtime.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ from podling.node.runtime.streaming.spdy_frames import SpdyError
 
 URL_SECONDS = 60.0
 MESSAGE_MAX = 16 << 20
-"""Bytes of one WebSocket message; clients send 32 KiB."""
+"""The largest WebSocket message in bytes; clients send 32 KiB."""
 STOP_SECONDS = 1.0
 PROTOCOL_HEADER = "X-Stream-Protocol-Version"
 
@@ -31,14 +31,14 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class StreamingServer:
-    """A component."""
+    """The component that hands out one-time streaming URLs, and serves them."""
 
     name = "streaming"
 
     def __init__(self, ids: IdSource) -> None:
         self._ids = ids
         self._expected: dict[str, Handler] = {}
-        """By token."""
+        """The handlers of the URLs that have not been used yet, by token."""
         app = web.Application()
         app.router.add_route("*", "/{kind}/{token}", self._serve)
         runner = web.AppRunner(
@@ -48,20 +48,20 @@ class StreamingServer:
         self._base = ""
 
     async def start(self) -> None:
-        """Raises OSError if there is no port."""
+        """Listen on a free loopback port. Raises OSError if there is none."""
         port = await self._server.start("127.0.0.1", 0, None)
         self._base = f"http://127.0.0.1:{port}"
 
     async def stop(self) -> None:
-        """Ends every stream, and the commands that run for one."""
+        """Stop the server, ending every stream and the commands that run for them."""
         await self._server.stop()
 
     def command_url(
         self, kind: str, wanted: Wanted, execute: Execute, resize: Resize | None = None
     ) -> str:
-        """Where a client finds the process that `execute` then starts, or attaches to.
+        """Return a one-time URL at which `execute` starts a process, or attaches to one.
 
-        `resize`: of the terminal that the process has already.
+        `resize` resizes the terminal that the process already has.
         """
 
         async def serve(request: web.Request) -> web.StreamResponse:
@@ -70,9 +70,9 @@ class StreamingServer:
         return self._expect(kind, serve)
 
     def forward_url(self, pod: PodPorts, ports: Sequence[int]) -> str:
-        """Where a client finds the ports of a pod.
+        """Return a one-time URL for forwarding to a pod's ports.
 
-        Over WebSocket these ones are connected to; over SPDY the client says which it wants.
+        A WebSocket client is connected to `ports`; a SPDY client names the ports that it wants.
         """
 
         async def serve(request: web.Request) -> web.StreamResponse:
@@ -162,7 +162,7 @@ def _web_socket(protocols: tuple[str, ...]) -> web.WebSocketResponse:
 async def _accept_spdy(
     request: web.Request, protocols: tuple[str, ...]
 ) -> http_upgrade.Connection | None:
-    """None if the client and this server have no protocol in common."""
+    """Accept a SPDY upgrade, or return None if there is no protocol in common."""
     offered = http_upgrade.passed(request.headers).get(PROTOCOL_HEADER.lower(), "")
     common = [one for one in protocols if one in {word.strip() for word in offered.split(",")}]
     if request.headers.get("Upgrade", "").upper() != "SPDY/3.1" or not common:

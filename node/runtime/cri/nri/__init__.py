@@ -1,5 +1,5 @@
-"""The Node Resource Interface: plugins that follow, refuse and adjust sandboxes and containers.
+"""The Node Resource Interface (NRI): plugins that observe, reject and adjust containers.
 
-May live here: NRI's transport, its messages, and who is called when. Source: the README of
-github.com/containerd/nri.
+This package has NRI's transport and messages, and decides when each plugin is called. Source: the
+README of github.com/containerd/nri.
 """

@@ -1,4 +1,4 @@
-"""From the runtime's records to NRI's messages, and from a plugin's adjustments back. Pure."""
+"""Converts the runtime's records to NRI messages, and applies a plugin's adjustments. Pure."""
 
 import copy
 from dataclasses import replace
@@ -86,7 +86,9 @@ def resources(given: cri.LinuxContainerResources) -> nri.LinuxResources:
 
 
 def changes(given: nri.LinuxResources) -> cri.LinuxContainerResources:
-    """With 0 for what stays. Raises CriError for what the runtime cannot apply."""
+    """Convert NRI resources to CRI's, with 0 for unchanged. Raises CriError for unsupported
+    ones.
+    """
     _check_known(given)
     return cri.LinuxContainerResources(
         memory_limit_in_bytes=given.memory.limit.value,
@@ -169,5 +171,5 @@ def _number(value: int) -> nri.Number | None:
 
 
 def _valid_text(text: str) -> str:
-    """A Secret's bytes need not be UTF-8, as protobuf's strings must."""
+    """Replace invalid UTF-8, which a Secret may contain but a protobuf string may not."""
     return text.encode(errors="replace").decode()

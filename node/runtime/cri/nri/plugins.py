@@ -1,8 +1,8 @@
-"""The plugins that are connected, and the events that they get.
+"""Manages the connected NRI plugins, and sends them events.
 
-A plugin connects and registers, is configured, and gets all that exists (Synchronize). From then on
-it gets events, one at a time and in the order of the plugins' indexes. One that does not answer is
-disconnected and the event goes on without it, as upstream.
+A plugin connects, registers, is configured, and gets all existing pods and containers
+(Synchronize). Events then go to one plugin at a time, in the order of their indexes. A plugin that
+does not respond is disconnected, and the event continues without it, as upstream.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ from podling.node.runtime.nripb import nri_pb2 as nri
 log = logging.getLogger(__name__)
 
 TIMEOUT: Final = 10
-"""Seconds for a registration, and for each call."""
+"""The timeout, in seconds, of a registration and of each call."""
 REFUSABLE: Final = frozenset(
     {nri.RunPodSandbox, nri.UpdatePodSandbox, nri.CreateContainer, nri.StartContainer,
      nri.UpdateContainer}
@@ -56,7 +56,7 @@ class _Event:
 class _Plugin:
     connection: Connection
     name: str = ""
-    """With its index in front."""
+    """The plugin's name, prefixed with its index."""
     events: int = 0
     registered: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -69,7 +69,7 @@ class _Plugin:
 
 
 class Plugins:
-    """Without `listen` there are none, and `notify` returns without yielding."""
+    """The connected NRI plugins. Without `listen` there are none, and `notify` does not yield."""
 
     def __init__(self, table: PodTable, cgroups: PodCgroups) -> None:
         self._table = table
@@ -77,12 +77,15 @@ class Plugins:
         self._plugins: set[_Plugin] = set()
         self._turn = asyncio.Lock()
         self._exits: list[_Event] = []
-        """Delivered before any later event."""
+        """The pending container exit events, which are delivered before any later event."""
         self._tasks = TaskSet("nri")
         self._server: asyncio.Server | None = None
 
     async def listen(self, path: Path) -> None:
-        """For this user only: a plugin can mount any of its files. Raises OSError."""
+        """Listen for plugins, on a socket for this user only, since a plugin can mount any file.
+
+        Raises OSError.
+        """
 
         def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             self._tasks.spawn(self._serve(_Plugin(Connection(reader, writer))), name="plugin")
@@ -104,10 +107,11 @@ class Plugins:
         subject: SandboxRecord | ContainerRecord,
         resources: cri.LinuxContainerResources | None = None,
     ) -> None:
-        """Plugins may change a container at its creation, and the `resources` of its update.
+        """Send an event to the plugins, which may adjust a new container or updated `resources`.
 
-        Raises CriError if one refuses what is REFUSABLE. Add a new record to the table before the
-        next `await`: a plugin that joins gets either this event or the record.
+        Raises CriError if one rejects an event in REFUSABLE. The caller must add a new record to
+        the table before its next `await`, so that a joining plugin gets either this event or the
+        record.
         """
         if isinstance(subject, SandboxRecord):
             await self._publish(_Event(kind, subject, None, resources))
@@ -166,7 +170,9 @@ class Plugins:
                 raise CallError(failure)
 
     def _update(self, update: nri.ContainerUpdate) -> str:
-        """Returns why it failed, unless the plugin does not care."""
+        """Apply a plugin's container update. Returns the error, unless the plugin ignores
+        failures.
+        """
         try:
             record = self._table.container(update.container_id)
             changes = messages.changes(update.linux.resources)

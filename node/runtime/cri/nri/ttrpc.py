@@ -18,7 +18,7 @@ from google.protobuf.message import DecodeError, Message
 from podling.node.runtime.nripb import nri_pb2 as nri
 
 MESSAGE_LIMIT: Final = 4 << 20
-"""Bytes."""
+"""The largest ttrpc message, in bytes."""
 UNKNOWN, UNIMPLEMENTED = 2, 12
 
 _FRAME, _HEADER = struct.Struct(">II"), struct.Struct(">IIBx")
@@ -35,7 +35,7 @@ RUNTIME: Final = Service(2, "nri.pkg.api.v1alpha1.Runtime")
 
 
 class CallError(Exception):
-    """The status of a call that failed."""
+    """A ttrpc call failed with this status."""
 
     def __init__(self, message: str, code: int = UNKNOWN) -> None:
         super().__init__(message)
@@ -43,7 +43,7 @@ class CallError(Exception):
 
 
 class Connection:
-    """Either end. Calls are answered only while `serve` runs."""
+    """One end of a ttrpc connection. Calls are handled only while `serve` runs."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -52,7 +52,7 @@ class Connection:
         self._waiting: dict[int, asyncio.Future[nri.Response]] = {}
 
     async def call(self, service: Service, method: str, request: Message) -> bytes:
-        """The encoded response. Raises CallError and ConnectionError."""
+        """Call a method, and return its encoded response. Raises CallError and ConnectionError."""
         if self._writer.is_closing():
             raise ConnectionError("the connection is closed")
         stream, payload = next(self._streams), request.SerializeToString()
@@ -68,7 +68,9 @@ class Connection:
         return response.payload
 
     async def serve(self, handle: Callable[[nri.Request], Message]) -> None:
-        """Until the other end closes or breaks the protocol. `handle` may raise CallError."""
+        """Handle calls until the peer closes or breaks the protocol. `handle` may raise
+        CallError.
+        """
         unread = {PLUGIN.channel: bytearray(), RUNTIME.channel: bytearray()}
         with contextlib.closing(self), contextlib.suppress(EOFError, OSError, DecodeError):
             while True:
@@ -98,7 +100,9 @@ class Connection:
 
 
 def _take_message(unread: bytearray) -> tuple[int, int, bytes] | None:
-    """Stream, type and body of the first one, if it is complete."""
+    """Remove the first message from a buffer if it is complete, and return stream, type and
+    body.
+    """
     if len(unread) < _HEADER.size:
         return None
     size, stream, kind = _HEADER.unpack_from(unread)

@@ -1,2 +1,5 @@
-"""What containers and sandboxes use: `samples` measures, `stats_calls` answers CRI with it, and
-`cadvisor` gives it cAdvisor's names. Nothing is measured but on request."""
+"""The resource usage of containers and sandboxes, measured only on request.
+
+`samples` measures, `stats_calls` serves the results over CRI, and `cadvisor` gives them cAdvisor's
+names.
+"""

@@ -1,7 +1,7 @@
-"""Samples under the names and labels of cAdvisor (its docs/storage/prometheus.md).
+"""Converts usage samples to cAdvisor's metric names and labels (its docs/storage/prometheus.md).
 
-As there, a pod's own cgroup has no `container` and no `image`, and its network has an `image`:
-the usual dashboards select by that.
+As in cAdvisor, a pod's own cgroup has no `container` or `image` label, and its network metrics have
+an `image`. Common dashboards select by that.
 """
 
 import os
@@ -62,7 +62,7 @@ METRICS: dict[str, tuple[str, ...]] = {
         for what in NETWORK
     },
 }
-"""By name without `container_`: the help text, then the labels that follow LABELS."""
+"""For each metric, named without `container_`: its help text, then its labels beyond LABELS."""
 
 Value = tuple[str, float, *tuple[str, ...]]
 """A name of METRICS, the number, and the values of its own labels."""
@@ -76,7 +76,9 @@ def descriptors() -> list[cri.MetricDescriptor]:
 
 
 def metrics(pod: PodSample, device: str, disk: os.statvfs_result) -> cri.PodSandboxMetrics:
-    """`device` (`major:minor`) and `disk`: of the file system that has the writable layers."""
+    """Return a pod's metrics; `device` (`major:minor`) and `disk` describe the writable layers'
+    disk.
+    """
     record, path = pod.record, f"/pod-{pod.record.id}"
     names = record.config.metadata.namespace, record.config.metadata.name
     own = _of_cgroup(pod.usage, pod_limits(record.config.linux.resources))

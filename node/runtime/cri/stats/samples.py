@@ -1,4 +1,4 @@
-"""Measuring: exact figures from cgroups, and sums from /proc where there are none."""
+"""Measures container usage: exactly from cgroups, or as sums from /proc if there are none."""
 
 import asyncio
 import contextlib
@@ -20,13 +20,14 @@ _TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 
 Interfaces = dict[str, list[int]]
-"""By name, the columns of /proc/net/dev: bytes, packets, errors and drops received from 0 on,
-transmitted from 8 on."""
+"""The /proc/net/dev columns of each interface: bytes, packets, errors and drops, received from
+index 0 and transmitted from index 8.
+"""
 
 
 @dataclass(frozen=True)
 class ContainerSample:
-    """Times in nanoseconds since the epoch."""
+    """One measurement of a container. Times are in nanoseconds since the epoch."""
 
     record: ContainerRecord
     time: int
@@ -34,11 +35,11 @@ class ContainerSample:
     pids: list[int]
     usage: Usage
     written: DiskUsage
-    """Its writable layer."""
+    """The disk usage of the container's writable layer."""
 
     @cached_property
     def open_files(self) -> list[str]:
-        """What the descriptors of its processes lead to, as far as this user may see them."""
+        """Return the targets of the container's open file descriptors that this user may see."""
         found = []
         for pid in self.pids:
             with contextlib.suppress(OSError):
@@ -54,13 +55,13 @@ class PodSample:
     time: int
     usage: Usage
     containers: list[ContainerSample]
-    """Those that run."""
+    """The samples of the pod's running containers."""
     interfaces: Interfaces
-    """Empty unless it has a network namespace."""
+    """The pod's network counters; empty unless it has a network namespace."""
 
 
 class Sampler:
-    """Yields to the event loop after each container and sandbox."""
+    """Measures containers and sandboxes, yielding to the event loop after each."""
 
     def __init__(self, table: PodTable, cgroups: PodCgroups) -> None:
         self._table = table
@@ -109,7 +110,9 @@ class Sampler:
         ]
 
     def _writable(self, record: ContainerRecord) -> list[Path]:
-        """What the containers of a sandbox share counts for the first of them."""
+        """Return a container's writable directories; a sandbox's shared ones count for its
+        first.
+        """
         folder = self._table.files.folder(record.sandbox_id)
         first = self.running(record.sandbox_id)[:1] == [record]
         shared = [folder / "tmp", folder / "work"] if first else []

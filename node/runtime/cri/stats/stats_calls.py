@@ -14,7 +14,7 @@ from podling.node.runtime.cri.stats.samples import ContainerSample, PodSample, S
 
 
 class StatsCalls:
-    """Request in, response out; raises CriError."""
+    """Implements CRI's statistics and metrics methods. Each may raise CriError."""
 
     def __init__(self, table: PodTable, cgroups: PodCgroups) -> None:
         self._table = table

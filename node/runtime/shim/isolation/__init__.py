@@ -1,1 +1,1 @@
-"""What separates a container from the node: namespaces, root file system, privileges."""
+"""Isolates a container from the node: namespaces, root file system and privileges."""

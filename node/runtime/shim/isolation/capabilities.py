@@ -1,4 +1,4 @@
-"""What this machine lets the shim do for a pod, found out by trying it."""
+"""Probes which kinds of isolation this machine lets the shim provide."""
 
 import os
 from dataclasses import asdict, dataclass
@@ -13,15 +13,15 @@ Way = Literal["root", "user", "none"]
 
 @dataclass(frozen=True, slots=True)
 class Capabilities:
-    """Found once, when the shim starts."""
+    """The isolation that the shim can provide, probed once when it starts."""
 
     mount_namespace: Way
-    """How a pod can be given mounts of its own: volumes, /etc/resolv.conf, /etc/hosts."""
+    """The way in which pods get a mount namespace: as `root`, by a `user` namespace, or `none`."""
     mount_namespace_reason: str
-    """Why not, for people; empty if it can."""
+    """The reason why no mount namespace can be created; empty if one can."""
 
     def to_json(self) -> dict[str, str]:
-        """With `uid`, and `propagation`: `shared` or `private`, as the node's root mount is."""
+        """Return the capabilities as JSON, plus `uid` and the root mount's `propagation`."""
         rows = map(bytes.split, Path("/proc/self/mountinfo").read_bytes().splitlines())
         shared = any(row[4] == b"/" and row[6].startswith(b"shared:") for row in rows)
         propagation = "shared" if shared else "private"
@@ -32,7 +32,9 @@ SWITCHED_OFF = Capabilities("none", "switched off by configuration")
 
 
 def probe() -> Capabilities:
-    """Try in a child process; takes some milliseconds. Call it before SIGCHLD is handled."""
+    """Try creating namespaces in a child, which takes milliseconds. Call it before handling
+    SIGCHLD.
+    """
     ways: tuple[Way, ...] = ("root", "user") if os.getuid() == 0 else ("user",)
     reasons = []
     for way in ways:
@@ -44,7 +46,7 @@ def probe() -> Capabilities:
 
 
 def _try(way: Way) -> str:
-    """Why `way` does not work; empty if it does."""
+    """Try one way of creating namespaces, and return the error, or "" if it works."""
     read, write = os.pipe2(os.O_CLOEXEC)
     pid = linux.fork()
     if pid == 0:
@@ -57,7 +59,9 @@ def _try(way: Way) -> str:
 
 
 def _trial(way: Way, answer: int) -> NoReturn:
-    """The calls of a container's start that kernels and security policies are known to refuse."""
+    """In a child, make the container setup calls that kernels and security policies often
+    refuse.
+    """
     try:
         if way == "user":
             linux.unshare_user(os.getuid(), os.getgid())

@@ -29,7 +29,7 @@ MOUNTS: Final = ("mqueue", "pts", "shm")
 
 
 def mount(root: str, spec: ProcessSpec, sandbox: Sandbox) -> None:
-    """Mount all three below `root`, while the node's own are still visible."""
+    """Mount /proc, /sys and /dev below `root`, while the node's own are still visible."""
     for path in mount_plan.KERNEL:
         if os.path.islink(root + path):
             raise OSError(errno.ENOTDIR, "must not be a symbolic link in an image", path)
@@ -76,7 +76,9 @@ def _mount_sys(target: str, spec: ProcessSpec, sandbox: Sandbox) -> None:
 
 
 def _mount_cgroup(target: str, cgroup: Cgroup) -> None:
-    """The JVM, Go and Node.js size their heaps and thread pools by what they find there."""
+    """Mount the container's cgroup, from which the JVM, Go and Node.js size heaps and thread
+    pools.
+    """
     if cgroup.unified:
         linux.bind(cgroup.directories[CORE], target)
         return
@@ -106,7 +108,7 @@ def _mount_dev(dev: str, spec: ProcessSpec) -> None:
 
 
 def _mount_device(source: str, target: str) -> None:
-    """A container's `chmod` or `chown` of it must not change the node's device file."""
+    """Provide a device such that a container's `chmod` or `chown` cannot change the node's file."""
     try:
         os.mknod(target, stat.S_IFCHR, os.stat(source).st_rdev)
     except PermissionError:

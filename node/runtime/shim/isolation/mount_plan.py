@@ -1,4 +1,4 @@
-"""How to show a container the node's files copy-on-write. Pure.
+"""Plans the mounts that show a container the node's files copy-on-write. Pure.
 
 An overlay shows one file system only, so each of the node's gets one. Inside a user namespace the
 kernel also refuses an overlay of a directory that has a mount below it. Such a directory is
@@ -22,7 +22,7 @@ PRIVATE: Final = ("/run", "/tmp")
 """Directories of which each container has its own."""
 
 _TRANSIENT: Final = frozenset({"nsfs", "overlay", "tmpfs"})
-"""Deep in the tree, such mounts are other containers' and are left out."""
+"""The file system types that, deep in the tree, belong to other containers and are left out."""
 _LOWER_LAYERS: Final = frozenset(
     {"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs"}
 )
@@ -36,12 +36,12 @@ class NodeFiles:
     hidden: str = ""
     """A directory that no container sees, not even through a volume."""
     shown: tuple[str, ...] = ()
-    """Seen even if they are in `hidden` or in /tmp."""
+    """Paths that containers see even though they are in `hidden` or in /tmp."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """What a container has at `path`, where the node has the original."""
+    """One step of a mount plan: how a container gets the node's `path`."""
 
     action: Literal["overlay", "read_only", "empty", "link"]
     path: str
@@ -54,7 +54,7 @@ class NodeTree:
     mounts: Mapping[str, str]
     """Mount point -> type of file system."""
     kind: Callable[[str], Kind | None]
-    """None: missing, inaccessible, or a special file."""
+    """Returns the kind of a path; None if it is missing, inaccessible, or a special file."""
     entries: Callable[[str], Iterable[str]]
     in_user_namespace: bool
 
@@ -79,7 +79,7 @@ def nearest(steps: Sequence[Step], path: str) -> Step:
 
 
 def programs_in_tmp(spec: ProcessSpec, exists: Callable[[str], bool]) -> set[str]:
-    """Entries of the node's /tmp that hold a container's program: tests put theirs there."""
+    """Return the entries of the node's /tmp that hold a container's program, as in tests."""
     searched = ":".join(value for name, value in spec.env.items() if name.endswith("PATH"))
     named = map(posixpath.normpath, (*spec.argv[:1], spec.cwd, *searched.split(":")))
     # An argument such as /tmp/healthy is the container's own file, whatever the node has.
@@ -92,7 +92,7 @@ def programs_in_tmp(spec: ProcessSpec, exists: Callable[[str], bool]) -> set[str
 
 
 def seen_through(bind: Bind, paths: Iterable[str]) -> list[str]:
-    """Where a container finds those `paths` of the node that lie in a volume."""
+    """Return the container paths at which a volume exposes any of the node's `paths`."""
     return [
         posixpath.normpath(posixpath.join(bind.target, posixpath.relpath(path, bind.source)))
         for path in paths

@@ -1,4 +1,4 @@
-"""Which namespaces a new process joins or creates, and the steps by which it gets there.
+"""Joins or creates the namespaces of a new process.
 
 | namespace | a container | a command executed in it |
 | --- | --- | --- |
@@ -20,13 +20,13 @@ from podling.node.runtime.shim.protocol import ProcessSpec
 
 @dataclass(frozen=True, slots=True)
 class Namespaces:
-    """Of one process. The methods run in a forked child and raise OSError."""
+    """The namespaces of one new process. Its methods run in a forked child, and raise OSError."""
 
     spec: ProcessSpec
     sandbox: Sandbox
     node: NodeFiles
     container: int = 0
-    """For an executed command: the pid of its container."""
+    """For an exec, the PID of the container in which the command runs."""
     target: int = 0
     """The pid of the container that `spec.pid_target` names."""
 
@@ -42,7 +42,7 @@ class Namespaces:
         return linux.fork_sibling(0 if self.container else linux.CLONE_NEWNS | own_pids)
 
     def enter_root(self) -> None:
-        """In the sibling: leave the node's files."""
+        """In the forked sibling, switch from the node's file system to the container's."""
         ids = self._mapped_ids()
         if self.container:
             names = ("mnt", "user") if ids else ("mnt",)

@@ -18,11 +18,11 @@ from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import ProcessSpec
 
 WRITABLE: Final = ("/var/cache", "/var/lib", "/var/log", "/var/tmp")
-"""Where programs expect to create files, also if the node is not root."""
+"""The directories in which programs expect to create files, even on a node without root."""
 
 
 class Overlays:
-    """Those of one container, with their upper layers in `spec.root.changes`."""
+    """The overlay mounts of one container, with their upper layers in `spec.root.changes`."""
 
     def __init__(self, spec: ProcessSpec, sandbox: Sandbox) -> None:
         self._spec = spec
@@ -30,7 +30,7 @@ class Overlays:
         self._sandbox = sandbox
         self.root = f"{self._changes}/root"
         self.writable: list[int] = []
-        """Descriptors of the mounts that a read-only root file system has to close."""
+        """Descriptors of the mounts that must become read-only for a read-only root file system."""
 
     def mount(self, node: NodeFiles) -> None:
         """Mount everything at `root`."""
@@ -64,7 +64,9 @@ class Overlays:
         _copy_run(f"{self.root}/run")
 
     def _needed_directories(self) -> list[str]:
-        """An ordinary user cannot copy up root's directories: they must be in the upper layer."""
+        """Return the directories to create in the upper layer, since a user cannot copy up
+        root's.
+        """
         parents = (os.path.dirname(os.path.realpath(bind.target)) for bind in self._spec.binds)
         return [*WRITABLE, os.path.realpath(self._spec.cwd), *parents]
 
@@ -87,7 +89,9 @@ class Overlays:
         self._overlay(_escaped(step.path), layer, target)
 
     def _new_layer(self, lower: str) -> str:
-        """An overlay's top directory has the mode and owner of its upper layer."""
+        """Create an upper layer with the mode and owner of `lower`, which the overlay's top then
+        has.
+        """
         layer = f"{self._changes}/{len(self.writable)}"
         _make_like(layer, lower)
         return layer
@@ -123,7 +127,9 @@ def make_mount_point(path: str, *, is_file: bool) -> None:
 
 
 def _lower_layers(layers: Sequence[str]) -> str:
-    """Changes into their directory, because all names together have to fit into a page."""
+    """Change into the layers' directory and return their relative names, which must fit in a
+    page.
+    """
     os.chdir(os.path.dirname(layers[0]))
     return ":".join(os.path.basename(layer) for layer in layers)
 
@@ -143,7 +149,7 @@ def _make_like(path: str, original: str) -> None:
 
 
 def _copy_run(run: str) -> None:
-    """Installed programs count on their directories in /run; the node's sockets stay out."""
+    """Recreate the directories and symlinks of the node's /run, but none of its sockets."""
     for name in _entries("/run"):
         original = f"/run/{name}"
         with contextlib.suppress(FileExistsError, FileNotFoundError):

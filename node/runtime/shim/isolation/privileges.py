@@ -31,7 +31,7 @@ def drop(spec: ProcessSpec, *, switch_user: bool) -> None:
 
 
 def withhold(capabilities: Sequence[int]) -> None:
-    """No exec gains these capabilities from now on."""
+    """Prevent this process from ever gaining these capabilities by exec."""
     for number in capabilities:
         try:
             linux.withhold_capability(number)

@@ -37,9 +37,9 @@ class _Volume:
 
 
 def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
-    """Change this process's root; creates `spec.cwd` in it. Leaves descriptors open.
+    """Switch this process to the container's root, and create `spec.cwd` in it.
 
-    Raises OSError naming the call.
+    Leaves descriptors open. Raises OSError with the name of the failed call.
     """
     os.umask(0o022)
     if sandbox.spec.mapped_ids:
@@ -71,7 +71,9 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
 
 
 def _node_credentials(spec: ProcessSpec) -> list[str]:
-    """To be masked in a container on the node's files, unless a volume is at, in or above them."""
+    """Return the credential paths to mask in a container on the node's files, unless mounted
+    over.
+    """
     if spec.root.layers or spec.root.privileged:
         return []
     targets = [bind.target for bind in spec.binds]
@@ -120,7 +122,7 @@ def _attach(volume: _Volume) -> None:
 
 
 def _keep_writable(path: str) -> None:
-    """As a mount of its own, a directory keeps its files and owners, and nothing is copied."""
+    """Bind a directory onto itself, so it stays writable with its files and owners, uncopied."""
     if path != "/" and not any(mount_plan.is_in(path, each) for each in mount_plan.KERNEL):
         overlays.make_mount_point(path, is_file=False)
         linux.bind(path, path)

@@ -32,22 +32,26 @@ class Sandbox:
     namespaces: dict[str, int]
     """Descriptors by their names in /proc/PID/ns. The root of `mnt` is the pod's /dev/shm."""
     init: socket.socket | None
-    """The input of the PID namespace's init, which exits when this is closed."""
+    """The stdin of the PID namespace's init process, which exits when this is closed."""
 
     @property
     def rootless(self) -> bool:
-        """Its user namespace stands in for the node's missing privileges, and is entered first."""
+        """Whether a user namespace replaces the node's missing privileges; it is entered first."""
         return "user" in self.namespaces and not self.spec.mapped_ids
 
     def clone_tree(self, path: str) -> int:
-        """As `linux.clone_tree`; the pod sees the owners that the node sees."""
+        """Like `linux.clone_tree`, with IDs mapped so that the pod sees the same owners as the
+        node.
+        """
         tree = linux.clone_tree(path)
         if self.spec.mapped_ids:
             linux.set_id_map(tree, self.namespaces["user"])
         return tree
 
     def paths(self, *names: str) -> tuple[str, ...]:
-        """Of those namespaces that the pod has; valid in the shim and in its forks."""
+        """Return the paths of the named namespaces that the pod has, valid in the shim and its
+        forks.
+        """
         held = self.namespaces
         return tuple(f"/proc/self/fd/{held[name]}" for name in names if name in held)
 
@@ -59,7 +63,7 @@ class Sandbox:
 
 
 class Sandboxes:
-    """Those of one shim, by id."""
+    """The sandboxes of one shim, by ID."""
 
     def __init__(self, way: Way) -> None:
         self._way = way
@@ -69,13 +73,13 @@ class Sandboxes:
         return list(self._sandboxes)
 
     def create(self, sandbox_id: str, spec: SandboxSpec) -> None:
-        """Replaces a sandbox of this id. Blocks for milliseconds. Raises ShimError, OSError."""
+        """Create or replace a sandbox. Blocks for milliseconds. Raises ShimError and OSError."""
         created = _create(spec, self._way)
         self.delete(sandbox_id)
         self._sandboxes[sandbox_id] = created
 
     def get(self, sandbox_id: str) -> Sandbox:
-        """Raises ShimError `not_found`."""
+        """Return a sandbox, recreating it if its init has died. Raises ShimError `not_found`."""
         sandbox = self._sandboxes.get(sandbox_id)
         if sandbox is None:
             raise ShimError("not_found", f"no sandbox {sandbox_id}")
@@ -85,7 +89,7 @@ class Sandboxes:
         return self._sandboxes[sandbox_id]
 
     def delete(self, sandbox_id: str) -> None:
-        """An unknown sandbox is no error."""
+        """Close a sandbox's namespaces. An unknown sandbox is not an error."""
         if sandbox := self._sandboxes.pop(sandbox_id, None):
             sandbox.close()
 
@@ -180,7 +184,7 @@ def _set_sysctl(name: str, value: str) -> None:
 
 
 def _start_init(ours: socket.socket, its: socket.socket) -> None:
-    """`cat` is a small init that every machine has: with SIGCHLD ignored, the kernel reaps."""
+    """Start `cat` as the init of a new PID namespace; with SIGCHLD ignored, the kernel reaps."""
     program = shutil.which("cat") or "/bin/cat"
     linux.bind(program, program, read_only=True)  # Containers reach it as /proc/1/exe.
     linux.unshare(linux.CLONE_NEWPID)

@@ -1,17 +1,17 @@
-"""Which address a pod's sockets get where it has no network namespace. Pure.
+"""Decides how socket addresses are redirected for a pod without a network namespace. Pure.
 
-Every pod has an address of its own on the machine, but programs bind all addresses, or localhost:
+Every pod has its own address on the machine, but programs bind all addresses, or localhost:
 
-| the program says            | it gets                                                         |
+| the program calls           | it gets                                                     |
 | --- | --- |
-| bind 0.0.0.0:80, [::]:80    | the pod's address, port 80: so several pods can serve one port  |
-| bind 127.0.0.1:80           | the same, so that localhost is the pod's own                    |
-| bind [::]:80, IPv6 only     | some port of [::1]: its IPv4 socket is the one that counts      |
-| connect 127.0.0.1:80, ::1   | the pod's address, port 80                                      |
-| connect within the cluster  | the pod's address as the connection's source                    |
-| connect x.y.253.1:80        | the machine's 127.0.0.1:80; this is host.podling.internal       |
+| bind 0.0.0.0:80, [::]:80    | the pod's address, port 80, so several pods can use a port  |
+| bind 127.0.0.1:80           | the same, so that localhost is the pod's own                |
+| bind [::]:80, IPv6 only     | some port of [::1]; only its IPv4 socket matters            |
+| connect 127.0.0.1:80, ::1   | the pod's address, port 80                                  |
+| connect within the cluster  | the pod's address as the connection's source                |
+| connect x.y.253.1:80        | the machine's 127.0.0.1:80; this is host.podling.internal   |
 
-Port 0 of all addresses is left alone: the program may mean to call the outside.
+A bind to port 0 of all addresses is left alone, since the program may want to call outside.
 """
 
 import socket
@@ -28,7 +28,7 @@ LOCALHOST: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """What a `struct sockaddr` says; of IPv4 and IPv6 only."""
+    """The IP address and port in an IPv4 or IPv6 `struct sockaddr`."""
 
     ip: IPv4Address | IPv6Address
     port: int
@@ -38,13 +38,13 @@ class Address:
         return self.ip if isinstance(self.ip, IPv4Address) else self.ip.ipv4_mapped
 
     def with_ipv4(self, ip: IPv4Address) -> "Address":
-        """In the same family, as an IPv4-mapped address in that of IPv6."""
+        """Return this address with another IPv4 address, mapped into IPv6 if that is its family."""
         mapped = ip if isinstance(self.ip, IPv4Address) else IPv6Address(f"::ffff:{ip}")
         return Address(mapped, self.port)
 
 
 def parse(sockaddr: bytes) -> Address | None:
-    """None if it is of another family, or cut short."""
+    """Parse a `struct sockaddr`; return None if it is truncated or of another family."""
     family = struct.unpack_from("=H", sockaddr)[0] if len(sockaddr) >= 2 else 0
     if family == socket.AF_INET and len(sockaddr) >= 8:
         return Address(IPv4Address(sockaddr[4:8]), int.from_bytes(sockaddr[2:4]))
@@ -54,7 +54,7 @@ def parse(sockaddr: bytes) -> Address | None:
 
 
 def pack(address: Address, original: bytes) -> bytes:
-    """`original` with this address in it."""
+    """Return the `struct sockaddr` in `original`, with its IP address and port replaced."""
     at = 4 if isinstance(address.ip, IPv4Address) else 8
     end = at + len(address.ip.packed)
     return (
@@ -67,7 +67,7 @@ def pack(address: Address, original: bytes) -> bytes:
 
 
 def to_bind(address: Address, pod: IPv4Address, *, only_ipv6: bool) -> Address | None:
-    """What to bind instead; None: as the program says."""
+    """Return the address to bind instead, or None to leave the call unchanged."""
     if address.ipv4 == pod:
         return address  # The shim may bind a port below 1024 that the container may not.
     if address.ip not in (ANY | LOCALHOST if address.port else LOCALHOST):
@@ -79,7 +79,7 @@ def to_bind(address: Address, pod: IPv4Address, *, only_ipv6: bool) -> Address |
 
 
 def to_connect(address: Address, pod: IPv4Address) -> Address | None:
-    """What to connect or send to instead; None: as the program says."""
+    """Return the address to connect or send to instead, or None to leave the call unchanged."""
     return address.with_ipv4(pod) if address.ip in ANY | LOCALHOST and address.port else None
 
 
@@ -89,5 +89,5 @@ def machine_address(within: IPv4Address) -> IPv4Address:
 
 
 def needs_source(address: Address, pod: IPv4Address) -> bool:
-    """Whether a connection there gets the pod's address: it stays in the cluster's /16."""
+    """Return whether a connection stays in the cluster's /16, and so gets the pod IP as source."""
     return address.ipv4 is not None and address.ipv4.packed[:2] == pod.packed[:2]

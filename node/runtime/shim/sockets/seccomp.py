@@ -1,7 +1,7 @@
-"""System calls of a process that wait until another one has looked at them (seccomp_unotify(2)).
+"""Intercepts a process's socket calls with seccomp_unotify(2), for another process to handle.
 
-The child calls `watch`, the shim `receive` and then `proceed` or `answer`. Numbers:
-linux/seccomp.h, linux/audit.h, asm/unistd.h.
+The child calls `watch`. The shim calls `receive`, and then `proceed` or `answer`. The constants are
+from linux/seccomp.h, linux/audit.h and asm/unistd.h.
 """
 
 import ctypes
@@ -23,7 +23,7 @@ _CONTINUE = 1
 
 @dataclass(frozen=True, slots=True)
 class Numbers:
-    """What differs between processors."""
+    """The audit architecture and system call numbers of one CPU architecture."""
 
     audit: int
     seccomp: int
@@ -37,29 +37,29 @@ NUMBERS: Final = {
     "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50),
     "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201),
 }.get(os.uname().machine)
-"""None: not known for this processor."""
+"""The numbers for this machine; None if its architecture is not supported."""
 
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One call that waits."""
+    """One intercepted system call that waits for a decision."""
 
     id: int
     pid: int
-    """Of the thread that calls."""
+    """The ID of the calling thread."""
     name: str
-    """bind, listen, connect or sendto."""
+    """The name of the call: bind, listen, connect or sendto."""
     descriptor: int
     pointer: int
-    """With `length`: where its `struct sockaddr` is. For listen, the backlog."""
+    """The address of the call's `struct sockaddr` of size `length`; for listen, the backlog."""
     length: int
 
 
 def watch() -> int:
-    """From here on `bind`, `listen`, `connect` and `sendto` of this process and its children wait.
+    """Intercept `bind`, `listen`, `connect` and `sendto` in this process and its children.
 
-    Returns the descriptor that tells of them; when its last copy closes they fail with ENOSYS.
-    Without root, no exec gains privileges any more. Raises OSError.
+    Returns the listener descriptor; once its last copy closes, those calls fail with ENOSYS.
+    Without root, this also sets no_new_privs. Raises OSError.
     """
     if NUMBERS is None:
         raise OSError(errno.ENOSYS, f"seccomp is not known on {os.uname().machine}")
@@ -100,7 +100,7 @@ def proceed(listener: int, call: Call) -> None:
 
 
 def answer(listener: int, call: Call, error: int) -> None:
-    """The call has been carried out for the process: `error` is its errno, or 0."""
+    """Complete a call that was carried out on the process's behalf; `error` is its errno, or 0."""
     _send(listener, struct.pack("=QqiI", call.id, 0, -error, 0))
 
 

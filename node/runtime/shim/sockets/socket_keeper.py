@@ -1,9 +1,9 @@
-"""Gives the sockets of a container the addresses that `pod_addresses` says.
+"""Redirects a container's sockets to the addresses that `pod_addresses` chooses.
 
-The kernel notifies the shim of each `bind`, `connect` and `sendto` with an address. The shim binds
-a duplicate of the container's socket, which is the same socket, or changes the address that the
-call is about to use. A call that it cannot help goes on as the program made it. Each `listen`
-is recorded, for pods of other machines.
+The kernel notifies the shim of each `bind`, `connect` and `sendto` with an address. The shim either
+binds a duplicate descriptor of the container's socket, or changes the address that the call is
+about to use. A call that it cannot redirect proceeds unchanged. Each `listen` is recorded, so that
+pods on other machines can reach it.
 """
 
 import asyncio
@@ -29,9 +29,9 @@ log = logging.getLogger(__name__)
 
 
 def is_possible() -> bool:
-    """Whether the kernel notifies this process of a child's calls, and lets it read their memory.
+    """Return whether this process can intercept a child's calls and read its memory. Forks.
 
-    Forks. Not so in gVisor, with Yama's ptrace_scope 2 or 3, or below another seccomp listener.
+    It cannot in gVisor, with Yama's ptrace_scope 2 or 3, or below another seccomp listener.
     """
     memory = ctypes.create_string_buffer(1)
     ours, theirs = socket.socketpair()
@@ -54,7 +54,7 @@ def is_possible() -> bool:
 
 
 class SocketKeeper:
-    """That of one container, from its first process's start until its last one's end."""
+    """Redirects the sockets of one container, from its start until its last process ends."""
 
     def __init__(
         self, listener: int, pod: IPv4Address, records: ListenRecords, *, host_network: bool
@@ -98,7 +98,10 @@ class SocketKeeper:
             seccomp.answer(self._listener, call, error)
 
     def _carry_out(self, call: Call) -> int | None:
-        """The call's errno, or None if the kernel is to carry it out. Raises OSError."""
+        """Handle an intercepted call. Returns its errno, or None to let the kernel run it.
+
+        Raises OSError.
+        """
         if call.name == "listen":
             return self._listen(call)
         sockaddr = linux.read_memory(call.pid, call.pointer, min(call.length, 28))
@@ -153,9 +156,10 @@ class SocketKeeper:
         return 0
 
     def _bind_blindly(self, wanted: Address) -> Address:
-        """Where sockets cannot be duplicated, as in Docker without CAP_SYS_PTRACE.
+        """Choose a bind address when sockets cannot be inspected, as in Docker without
+        CAP_SYS_PTRACE.
 
-        A socket of IPv6 is taken to be IPv6 only if one of IPv4 was bound to its port before.
+        An IPv6 socket is assumed to be IPv6-only if an IPv4 socket was bound to its port before.
         """
         if wanted.ip.version == 4:
             self._ipv4_ports.add(wanted.port)
@@ -179,7 +183,9 @@ class SocketKeeper:
         return found
 
     def _bind_source(self, own: socket.socket) -> None:
-        """Unless the program has bound it, or it is connected already."""
+        """Bind a socket to the pod's address as its source, unless it is already bound or
+        connected.
+        """
         if own.family in (socket.AF_INET, socket.AF_INET6) and not own.getsockname()[1]:
             mapped = f"::ffff:{self._pod}" if own.family == socket.AF_INET6 else str(self._pod)
             own.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
@@ -215,7 +221,7 @@ def _translated(address: Address) -> Address:
 
 
 def _duplicate(call: Call) -> socket.socket:
-    """The socket that the call is about."""
+    """Return a duplicate of the socket that an intercepted call is about."""
     descriptor = copy_descriptor(process_table.process_of(call.pid), call.descriptor)
     try:
         return socket.socket(fileno=descriptor)

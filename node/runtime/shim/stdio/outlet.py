@@ -1,6 +1,6 @@
-"""Writing to a pipe or a terminal without ever blocking the shim.
+"""Writes to a pipe or terminal without ever blocking the shim.
 
-While much waits to be written, the pumps that it comes from are held.
+While too much data is buffered, the pumps that produce it are paused.
 """
 
 import asyncio
@@ -9,11 +9,11 @@ import os
 from podling.node.runtime.shim.stdio.output import Pump
 
 HELD_MAX = 256 << 10
-"""Bytes that may wait in an outlet before its feeders are held."""
+"""The bytes that an outlet may buffer before its feeders are paused."""
 
 
 class Outlet:
-    """The writing end of a pipe or a terminal, which it owns. Implements output.Sink."""
+    """An `output.Sink` that owns the writing end of a pipe or terminal."""
 
     def __init__(self, fd: int) -> None:
         os.set_blocking(fd, False)
@@ -22,7 +22,7 @@ class Outlet:
         self._held: list[Pump] = []
         self._ending = False
         self.feeders: list[Pump] = []
-        """What writes here."""
+        """The pumps that write to this outlet."""
         self.closed = asyncio.Event()
 
     def write(self, data: bytes) -> None:
@@ -31,13 +31,13 @@ class Outlet:
             self._flush()
 
     def end(self) -> None:
-        """Close it when everything is written."""
+        """Close the outlet once all buffered data is written."""
         self._ending = True
         if not self.closed.is_set():
             self._flush()
 
     def close(self) -> None:
-        """Immediate and idempotent."""
+        """Close the outlet at once, dropping buffered data. Idempotent."""
         if not self.closed.is_set():
             self.closed.set()
             self._waiting.clear()

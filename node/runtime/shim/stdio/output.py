@@ -1,4 +1,4 @@
-"""What processes print: CRI log lines, rotated files, and captured output.
+"""Handles the output of processes: CRI log lines, rotated files, and captured output.
 
 The log format is CRI's (kubernetes/design-proposals kubelet-cri-logging): a line is
 
@@ -21,21 +21,21 @@ from podling.aiokit.clock import WallClock
 log = logging.getLogger(__name__)
 
 PIECE = 16 * 1024
-"""Bytes of one log line; what is longer is cut into pieces."""
+"""The longest log line in bytes; longer ones are split into partial lines."""
 PREFIX = 40
 """Bytes before the text of a log line."""
 READ_COST = 16 * 1024
-"""Bytes that a small read counts for: what waits in the pipe is then read in one piece."""
+"""The least bytes that a read counts against the rate, so that small writes are read in batches."""
 
 
 class Sink(Protocol):
-    """Takes what one process prints on one of its streams."""
+    """Receives the output of one stream of a process."""
 
     def write(self, data: bytes) -> None:
-        """Never blocks for long and never raises."""
+        """Accept data, without blocking for long or raising."""
 
     def end(self) -> None:
-        """Nothing more will come."""
+        """Mark the end of the stream."""
 
 
 class LineCutter:
@@ -45,7 +45,7 @@ class LineCutter:
         self._full = f" {stream} F ".encode()
         self._piece = f" {stream} P ".encode()
         self._rest = b""
-        """What came after the last newline; shorter than PIECE."""
+        """The bytes after the last newline, fewer than PIECE."""
 
     def cut(self, data: bytes, now: bytes) -> bytes:
         """The log lines that `data` completes, each stamped with `now`."""
@@ -74,7 +74,7 @@ class LineCutter:
 
 
 def timestamp(seconds: float) -> bytes:
-    """RFC 3339 with nanoseconds, in UTC."""
+    """Format a Unix time as RFC 3339 with nanoseconds, in UTC."""
     whole = int(seconds)
     prefix = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(whole))
     return f"{prefix}.{int((seconds - whole) * 1e9):09d}Z".encode()
@@ -84,7 +84,7 @@ class LogFile:
     """One container's log: `path`, and up to `files` - 1 older ones named `path.1`, `path.2`, …"""
 
     def __init__(self, path: str, wall_clock: WallClock, max_bytes: int, files: int) -> None:
-        """Raises OSError if `path` cannot be written."""
+        """Open the log file. Raises OSError if `path` cannot be written."""
         self._path = path
         self._wall_clock = wall_clock
         self._max_bytes = max_bytes
@@ -207,12 +207,12 @@ class Pump:
         self._unwatch = unwatch
         self._holds = 0
         self.copies: list[Sink] = []
-        """Another reader of the output from now on; notified of its end, too."""
+        """Additional sinks that get the output from now on, and are told when it ends."""
         self.open = True
         watch(fd, self._readable)
 
     def hold(self) -> None:
-        """Leave what arrives in the pipe, until as many calls of `release`."""
+        """Pause reading the pipe until `release` has been called as often as `hold`."""
         self._holds += 1
         if self.open:
             self._unwatch(self._fd)
@@ -255,14 +255,14 @@ class Pump:
 
 
 class Throttle:
-    """A sink beside a log: it holds the pump when output is too fast, so that the process blocks.
+    """A sink that limits a log's rate by pausing its pump, so that the process blocks.
 
-    Nothing is lost. Without it `yes` would take a core that no cgroup accounts for, and fill the
+    Nothing is lost. Without it, `yes` would use a core that no cgroup accounts for, and fill the
     disk between two rotations.
     """
 
     def __init__(self, pump: Pump, rate: int) -> None:
-        """`rate`: bytes of log a second; a second's worth may come at once."""
+        """`rate` is in log bytes per second, with bursts of up to one second's worth."""
         self._pump = pump
         self._rate = rate
         self._paid_until = 0.0

@@ -1,4 +1,4 @@
-"""What a process is started on: pipes or a terminal, with their other ends here or at a client."""
+"""Sets up the standard streams of a new process: pipes or a terminal, to the shim or a client."""
 
 import asyncio
 import contextlib
@@ -19,14 +19,14 @@ class Descriptors:
         self.numbers = tuple(numbers)
 
     def take(self) -> tuple[int, int, int]:
-        """They are the caller's from now on. Raises ShimError if they did not all come."""
+        """Hand the three descriptors over to the caller. Raises ShimError if some are missing."""
         if len(self.numbers) != 3:
             raise ShimError("invalid", f"{len(self.numbers)} descriptors came instead of 3")
         (stdin, stdout, stderr), self.numbers = self.numbers, ()
         return stdin, stdout, stderr
 
     def close(self) -> None:
-        """Safe to call again."""
+        """Close the descriptors that were not taken. Idempotent."""
         numbers, self.numbers = self.numbers, ()
         for fd in numbers:
             os.close(fd)
@@ -34,11 +34,11 @@ class Descriptors:
 
 @dataclass(frozen=True, slots=True)
 class Forked:
-    """A child that waits for its go, and this side of its streams."""
+    """A forked child that waits to exec, and the shim's ends of its streams."""
 
     child: child.Child
     pumps: list[Pump]
-    """Of standard output and error, or of the terminal."""
+    """The pumps that read standard output and error, or the terminal."""
     stdin: Outlet | None = None
     terminal: int = -1
     """Descriptor of the terminal, which belongs to its pump; -1: none."""
@@ -55,7 +55,7 @@ def open_null() -> int:
 
 
 def fork(plan: child.ChildPlan, sinks: tuple[Sink, Sink]) -> Forked:
-    """A child whose output goes into `sinks`; of a terminal, all into the first.
+    """Fork a child whose output goes to `sinks`; with a terminal, all goes to the first.
 
     Raises ShimError.
     """
@@ -88,7 +88,7 @@ def fork(plan: child.ChildPlan, sinks: tuple[Sink, Sink]) -> Forked:
 
 
 def fork_on(plan: child.ChildPlan, streams: Descriptors) -> Forked:
-    """A child with the streams of a client, who moves what goes through them."""
+    """Fork a child that uses a client's descriptors directly as its standard streams."""
     taken, null = streams.take(), plan.stdin
     stdin, stdout, stderr = (null if os.path.sameopenfile(fd, null) else fd for fd in taken)
     try:
@@ -101,7 +101,7 @@ def fork_on(plan: child.ChildPlan, streams: Descriptors) -> Forked:
 
 
 def _open(ours: list[int], theirs: list[int], *, stdin: bool, terminal: bool) -> None:
-    """Outputs first, then the input: pairs of descriptors, added one by one."""
+    """Open a terminal or pipes, outputs first, appending each end to `ours` or `theirs`."""
     if terminal:
         master, slave = os.openpty()
         ours.append(master)
