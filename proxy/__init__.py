@@ -1,4 +1,4 @@
-"""What makes services reachable from a node: `services` balances connections, `dns` names them.
+"""Makes Services reachable from a node: `services` balances connections, `dns` resolves names.
 
-The two never import each other; both follow Services and EndpointSlices through `podling.kube`.
+The two never import each other. Both watch Services and EndpointSlices through `podling.kube`.
 """

@@ -1,4 +1,6 @@
-"""What a reader makes of each object of an informer, read again only when that object changes."""
+"""Caches a value parsed from each object of an informer, and recomputes it when the object
+changes.
+"""
 
 import logging
 from collections.abc import Callable
@@ -13,7 +15,9 @@ T = TypeVar("T")
 
 
 class Readings(Generic[T]):
-    """An object that the reader fails on is logged and left out."""
+    """The parsed value of each object of an informer. Objects that fail to parse are logged and
+    skipped.
+    """
 
     def __init__(self, informer: Informer, reader: Callable[[Object], T]) -> None:
         self._informer = informer
@@ -23,7 +27,7 @@ class Readings(Generic[T]):
         informer.subscribe(self._note)
 
     def __contains__(self, key: str) -> bool:
-        """Whether something is kept about the object."""
+        """Whether the object has a cached value or a pending change."""
         return key in self._values or key in self._changed
 
     def _note(self, key: str) -> None:

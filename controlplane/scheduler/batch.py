@@ -1,9 +1,9 @@
-"""Pods that are alike and follow one another share the work of one decision. Pure.
+"""Reuses one scheduling decision for consecutive identical pods. Pure.
 
-The nodes that scored as well as the chosen one are still the best for the next replica, unless the
-chosen one has become better by it (bin packing). So only two nodes are filtered and scored, not a
-hundred. That holds while nothing else changes in the cluster, and where no node's score depends on
-the pods of others. Source: KEP-5598, "Opportunistic batching".
+The nodes that scored as high as the chosen one are still the best for the next replica, unless
+placing the pod made the chosen one better (bin packing). So only two nodes are filtered and scored,
+not a hundred. This holds while nothing else changes in the cluster, and only if no node's score
+depends on the pods of other nodes. Source: KEP-5598, "Opportunistic batching".
 """
 
 from typing import TYPE_CHECKING
@@ -19,17 +19,17 @@ if TYPE_CHECKING:
 
 
 class Batch:
-    """Remembers the last decision."""
+    """Remembers the last scheduling decision, to reuse it for an identical pod."""
 
     def __init__(self, cluster: Cluster, rng: "Random") -> None:
         self._cluster = cluster
         self._rng = rng
         self._last: Placement | Unschedulable | None = None
         self._valid_for: tuple[object, int] = (None, 0)
-        """The signature of a pod, and the generation of the cluster."""
+        """The pod signature and cluster generation for which the last decision can be reused."""
 
     def decide(self, pod: PodInfo, profile: Profile) -> Placement | Unschedulable:
-        """As `decide.decide`. A pod that is placed is to be assumed before the next call."""
+        """Choose a node like `decide.decide`. A placed pod must be assumed before the next call."""
         snapshot, signature = self._cluster.snapshot(), pod.signature
         verdict = None
         if signature is not None and self._valid_for == (signature, self._cluster.generation):

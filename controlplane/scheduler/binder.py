@@ -1,4 +1,6 @@
-"""From a decision to a bound pod: its devices and volumes first, then the Binding."""
+"""Carries out a scheduling decision: binds the pod's devices and volumes, then creates the
+Binding.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -21,12 +23,14 @@ PreBind = Callable[[], Awaitable[None]]
 
 
 class Binder:
-    """Knows what pods claim, for the plug-ins (`listers`), and writes what was decided."""
+    """Gives the plugins access to pods' claims (`listers`), and writes scheduling decisions to the
+    API.
+    """
 
     def __init__(
         self, client: Client, informers: InformerFactory, notify: Callable[[Change], None]
     ) -> None:
-        """`notify` is called with what may help a pod that waits for a claim."""
+        """`notify` is called with each change that may help a pod that waits for a claim."""
         self._client = client
         self._notify = notify
         self.volumes = VolumeBinder(client, informers)
@@ -36,7 +40,7 @@ class Binder:
         )
 
     def subscribe(self) -> list[Callable[[], None]]:
-        """Returns what ends the subscriptions."""
+        """Subscribe to volume and device changes, and return the functions that unsubscribe."""
         ends = self.volumes.subscribe(lambda key: self._notify(ClaimChange(key)))
         return ends + self.devices.subscribe()
 
@@ -47,7 +51,9 @@ class Binder:
     def reserve(
         self, pod: PodInfo, node: NodeFacts, profile: Profile, is_wanted: Callable[[], bool]
     ) -> list[PreBind]:
-        """Set aside what the pod claims on the node; returns the steps for `pre_bind`."""
+        """Reserve the pod's devices and volumes on the node, and return the steps for
+        `pre_bind`.
+        """
         steps: list[PreBind] = []
         if pod.resource_claims and profile.filters_by(DynamicResources.name):
             steps.append(partial(self.devices.bind, pod, self.devices.assume(pod, node)))
@@ -59,13 +65,15 @@ class Binder:
         return steps
 
     async def pre_bind(self, steps: list[PreBind]) -> None:
-        """Run each to its end, as it releases what was set aside; raises the first error."""
+        """Run all steps to completion, since each releases its reservation; then raise the first
+        error.
+        """
         for outcome in await asyncio.gather(*(step() for step in steps), return_exceptions=True):
             if outcome is not None:
                 raise outcome
 
     async def bind(self, pod: PodInfo, node_name: str) -> None:
-        """Raises the client's errors."""
+        """Create the Binding that assigns the pod to the node. Raises the client's errors."""
         namespace, name = meta.split_key(pod.key)
         target = {"apiVersion": "v1", "kind": "Node", "name": node_name}
         binding = {**pod.reference, "kind": "Binding", "target": target}

@@ -1,4 +1,4 @@
-"""One pod before all nodes: what its profile's plug-ins say of each. Pure."""
+"""A scheduling cycle, which runs a profile's filter and score plugins for one pod. Pure."""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -11,23 +11,25 @@ from podling.controlplane.scheduler.snapshot import Snapshot
 
 
 class Rejection(NamedTuple):
-    """A node, or all of them, may not have the pod."""
+    """A plugin's refusal to place a pod on a node, or on any node, with its reasons."""
 
     plugin: Plugin[Any]
     reasons: Sequence[str]
 
 
 class Cycle:
-    """Holds what the plug-ins have prepared; those that the pod does not concern cost nothing."""
+    """The prepared plugin state for scheduling one pod. Plugins that do not concern the pod are
+    skipped.
+    """
 
     def __init__(self, pod: PodInfo, snapshot: Snapshot, profile: Profile) -> None:
         self.pod = pod
         self.snapshot = snapshot
         self.profile = profile
         self.rejection: Rejection | None = None
-        """Why the pod has to wait, whatever the node."""
+        """The rejection that applies to the pod on every node, if there is one."""
         self.spans_nodes = False
-        """Whether what is said of one node depends on the pods of others."""
+        """Whether the result for one node depends on the pods of other nodes."""
         self._filters: list[tuple[Plugin[Any], Any]] = []
         self._scores: list[tuple[int, Plugin[Any], Any]] = []
         for enabled in profile.plugins:
@@ -48,16 +50,18 @@ class Cycle:
                 self._scores.append((enabled.weight, plugin, state))
 
     def filter(self, node: NodeInfo) -> Rejection | None:
-        """Of the first plug-in that rejects the node."""
+        """Return the rejection of the first plugin that rejects the node, or None if all accept
+        it.
+        """
         for plugin, state in self._filters:
             if reasons := plugin.filter(state, node):
                 return Rejection(plugin, reasons)
         return None
 
     def filter_promised(self, node: NodeInfo) -> Rejection | None:
-        """The same, heeding the pods that wait for their victims there.
+        """Like `filter`, but also counting the pods that are nominated for the node.
 
-        The node has to do with and without them: they may never come.
+        The node must fit both with and without them, because they may never arrive.
         """
         promised = self.snapshot.promised(node, self.pod)
         if promised is node:
@@ -65,13 +69,13 @@ class Cycle:
         return self.replacing(promised).filter(promised) or self.filter(node)
 
     def replacing(self, node: NodeInfo) -> "Cycle":
-        """As it would be if the node of that name were so."""
+        """Return the cycle as it would be if `node` replaced the node of the same name."""
         if self.spans_nodes or any(pod.affinity.apart for pod in node.pods.values()):
             return Cycle(self.pod, self.snapshot.replacing(node), self.profile)
         return self
 
     def score(self, nodes: Sequence[NodeInfo]) -> list[float]:
-        """The weighted sum for each node."""
+        """Return each node's weighted sum of plugin scores."""
         totals = [0.0] * len(nodes)
         for weight, plugin, state in self._scores:
             points = plugin.score(state, nodes)

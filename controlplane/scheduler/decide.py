@@ -1,8 +1,7 @@
-"""The decision: which node gets this pod, or why none does. Pure.
+"""Chooses the node for a pod, or explains why there is none. Pure.
 
-Filters leave the nodes that may, scores say which is best, the rng chooses among equals. In a large
-cluster not every node is tried: from a place that the rng chooses, nodes are tried until enough
-will do.
+Filters leave the feasible nodes, scores rank them, and the rng breaks ties. In a large cluster not
+every node is tried: starting from a random position, nodes are tried until enough are feasible.
 """
 
 from collections import Counter
@@ -26,23 +25,25 @@ NO_NODES: Final = "no nodes available to schedule pods"
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """The pod goes here."""
+    """The decision to place a pod on a node."""
 
     node_name: str
     feasible: int
-    """How many nodes would have done, as far as they were tried."""
+    """Number of feasible nodes among those that were tried."""
     as_good: Sequence[NodeInfo] = field(default=(), compare=False)
     """The other nodes with the highest score."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unschedulable:
-    """No node will do."""
+    """The decision that no node can take the pod."""
 
     message: str
-    """`0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable.`"""
+    """The explanation: `0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were
+    unschedulable.`
+    """
     rejected_by: frozenset[str] = frozenset()
-    """Names of the plug-ins that rejected a node; none if there is no node."""
+    """Names of the plugins that rejected a node; empty if there are no nodes."""
 
 
 def decide(
@@ -80,7 +81,9 @@ def decide(
 
 
 def _required_node(pod: PodInfo, profile: Profile) -> str:
-    """The one node that the pod's affinity names, as that of a DaemonSet does; else empty."""
+    """Return the single node that the pod's affinity requires, as for a DaemonSet pod, or else
+    "".
+    """
     if pod.nodes.terms and len(pod.nodes.terms) == 1 and profile.filters_by(NodeAffinity.name):
         for requirement in pod.nodes.terms[0].fields.requirements:
             if requirement.operator == label_selectors.IN and len(requirement.values) == 1:
@@ -100,6 +103,6 @@ def _best(cycle: Cycle, nodes: Sequence[NodeInfo]) -> list[NodeInfo]:
 
 
 def _message(nodes: int, reasons: Counter[str]) -> str:
-    """Upstream's FitError: counts and reasons, sorted as texts."""
+    """Format upstream's FitError message: the counts and reasons, sorted as strings."""
     parts = sorted(f"{count} {reason}" for reason, count in reasons.items())
     return f"0/{nodes} nodes are available: {', '.join(parts)}."

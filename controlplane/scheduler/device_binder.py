@@ -1,7 +1,7 @@
-"""Follows devices and their claims, and writes allocations before a pod is bound to its node.
+"""Tracks devices and ResourceClaims, and writes allocations before a pod is bound to its node.
 
-An allocation counts from the moment of the decision until the informer shows what became of it, so
-no device is given out twice, and pods that share a claim follow it.
+An allocation is assumed from the moment of the decision until the informer shows its outcome. So no
+device is allocated twice, and pods that share a claim follow it to its node.
 """
 
 import asyncio
@@ -40,20 +40,22 @@ KINDS: Final = (
     kinds.DEVICE_TAINT_RULE,
 )
 ATTEMPTS: Final = 5
-"""To write a claim that other clients write too."""
+"""Attempts to write a claim when other clients' writes conflict."""
 UNKNOWN_SECONDS: Final = 60.0
-"""After which a write that failed, and that the informer does not show, has not happened."""
+"""Seconds after which a failed write that the informer does not show is assumed not to have
+happened.
+"""
 
 
 @dataclass(slots=True)
 class _Assumed:
-    """An allocation that pods are being bound with."""
+    """An allocation that was decided but that the informer does not show yet."""
 
     uid: str
     allocation: Object
     writing: asyncio.Lock
     pods: int = 0
-    """That have yet to write their reservation."""
+    """Number of pods that still have to write their reservation."""
     written_over: int = 0
     """The newest resourceVersion that a write may have replaced. A write whose outcome is not
     known cannot take effect once the claim is newer."""
@@ -62,12 +64,14 @@ class _Assumed:
 
 
 class DeviceBinder:
-    """Claims, slices and classes as the scheduler sees them."""
+    """The scheduler's view of ResourceClaims, ResourceSlices and DeviceClasses, and its writes to
+    claims.
+    """
 
     def __init__(
         self, client: Client, informers: InformerFactory, notify: Callable[[DeviceChange], None]
     ) -> None:
-        """`notify` is called with what may help a pod that waits for devices."""
+        """`notify` is called with each change that may help a pod that waits for devices."""
         self._client = client
         self._informers = {kind: informers.informer(kind) for kind in KINDS}
         self._claims = self._informers[kinds.RESOURCE_CLAIM]
@@ -77,7 +81,7 @@ class DeviceBinder:
         self._assumed: dict[str, _Assumed] = {}
 
     def subscribe(self) -> list[Callable[[], None]]:
-        """Returns what ends the subscriptions."""
+        """Subscribe to the informers, and return the functions that unsubscribe."""
         return [
             each.subscribe(self._claim_changed if each is self._claims else self._supply_changed)
             for each in self._informers.values()
@@ -88,7 +92,7 @@ class DeviceBinder:
             await informer.wait_synced()
 
     def get(self, kind: Kind, key: str) -> Object | None:
-        """An object of KINDS; a claim has the allocation that it is about to get."""
+        """Return a cached object of one of KINDS. A claim includes its assumed allocation."""
         found = self._informers[kind].get(key)
         assumed = self._assumed.get(key)
         if found is None or assumed is None or assumed.uid != meta.uid(found):
@@ -104,7 +108,7 @@ class DeviceBinder:
         return Allocator(self._inventory, self._allocations, node)
 
     def assume(self, pod: PodInfo, node: NodeFacts) -> list[tuple[str, _Assumed]]:
-        """Take devices for a pod that was given to the node; `bind` must follow with the result."""
+        """Assume devices on the node for a pod. The caller must then pass the result to `bind`."""
         wanted = pod_devices(pod, self.get)
         chosen = self.allocator_for(node).allocate(wanted.requests)
         assert chosen is not None, "the node was filtered by the same search"
@@ -121,7 +125,9 @@ class DeviceBinder:
         return taken
 
     async def bind(self, pod: PodInfo, taken: Sequence[tuple[str, _Assumed]]) -> None:
-        """Allocate the claims and reserve them. Raises the client's errors, and PodRejected."""
+        """Write the claims' allocations and reserve them for the pod. Raises client errors and
+        PodRejected.
+        """
         try:
             for key, assumed in taken:
                 async with assumed.writing:
@@ -132,7 +138,9 @@ class DeviceBinder:
                 self._claim_changed(key)
 
     async def deallocate(self, pod: PodInfo) -> None:
-        """Free what only this pod, which fits nowhere, has: it may fit with other devices."""
+        """Deallocate the claims that only this unschedulable pod uses, since it may fit with other
+        devices.
+        """
         for wanted in pod.resource_claims:
             key = meta.join_key(pod.namespace, wanted.name)
             claim = self._claims.get(key)

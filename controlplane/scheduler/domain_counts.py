@@ -1,7 +1,7 @@
-"""How many pods of some sort each topology domain has, kept up to date as pods come and go. Pure.
+"""Counts matching pods per topology domain, and keeps the counts current as pods come and go. Pure.
 
-Affinity and spread ask the same question for every replica of a workload. It is answered once by
-looking at every node; from then on each pod that is placed or removed changes one number.
+Affinity and topology spread run the same query for every replica of a workload. It is answered once
+by scanning every node; after that, each pod that is placed or removed changes one number.
 """
 
 from collections.abc import Iterable, Mapping
@@ -12,12 +12,14 @@ from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
 from podling.controlplane.scheduler.pod_info import PodInfo
 
 MAX_QUERIES: Final = 32
-"""Kept up to date at a time; the least recently used is dropped."""
+"""Most queries kept up to date at a time. The least recently used one is dropped."""
 
 
 @dataclass(frozen=True, slots=True)
 class PodQuery:
-    """Which pods to count, by which label of their nodes. Equal queries have equal answers."""
+    """A query that counts certain pods by a label of their nodes. Equal queries have equal
+    results.
+    """
 
     topology_key: str
 
@@ -25,7 +27,9 @@ class PodQuery:
         raise NotImplementedError
 
     def domain(self, node: NodeFacts) -> str | None:
-        """Where the pods of this node count; None: nowhere."""
+        """Return the topology domain in which this node's pods count, or None if they do not
+        count.
+        """
         return node.labels.get(self.topology_key)
 
     def count_on(self, node: NodeInfo) -> int:
@@ -33,13 +37,13 @@ class PodQuery:
 
 
 class DomainCounts:
-    """The answers to recent queries."""
+    """A cache of the per-domain pod counts of recent queries."""
 
     def __init__(self) -> None:
         self._recent: list[tuple[PodQuery, dict[str, int]]] = []
 
     def count(self, query: PodQuery, nodes: Iterable[NodeInfo]) -> Mapping[str, int]:
-        """For every domain of `nodes`, also the empty ones."""
+        """Return the query's pod count for every domain of `nodes`, including the empty domains."""
         for index, (known, counts) in enumerate(self._recent):
             if known == query:
                 self._recent.insert(0, self._recent.pop(index))
@@ -52,11 +56,13 @@ class DomainCounts:
         return counts
 
     def update(self, pod: PodInfo, node: NodeFacts, by: int) -> None:
-        """The pod came to the node (`by` is 1) or left it (-1)."""
+        """Update the counts for a pod that was added to the node (`by` is 1) or removed from it
+        (-1).
+        """
         for query, counts in self._recent:
             if query.matches(pod) and (domain := query.domain(node)) is not None:
                 counts[domain] += by
 
     def clear(self) -> None:
-        """The nodes have changed."""
+        """Drop all cached counts, because the nodes have changed."""
         self._recent = []

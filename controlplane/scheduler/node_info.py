@@ -1,4 +1,4 @@
-"""What scheduling needs to know of a node and of what already runs there; pure."""
+"""The scheduler's view of a node and of the pods that already run there. Pure."""
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
@@ -11,20 +11,20 @@ from podling.kube.objects.meta import Object
 
 @dataclass(frozen=True, slots=True)
 class NodeFacts:
-    """The node itself; equal if nothing changed that matters here."""
+    """The fields of a Node that scheduling uses. Equal if nothing relevant has changed."""
 
     name: str
     labels: Mapping[str, str]
     taints: tuple[Mapping[str, str], ...]
     unschedulable: bool
     allocatable: Resources
-    """In billionths; `pods` counts pods."""
+    """The allocatable resources in billionths; `pods` is the pod limit."""
     images: Mapping[str, int]
-    """Bytes by name, with a tag."""
+    """The size in bytes of each image on the node, by name with tag."""
 
 
 def node_facts(node: Object) -> NodeFacts:
-    """Raises ValueError for a node that no API server would have accepted."""
+    """Extract the scheduling facts of a Node. Raises ValueError if the Node is malformed."""
     spec = node.get("spec") or {}
     status = node.get("status") or {}
     allocatable = status.get("allocatable") or status.get("capacity") or {}
@@ -44,7 +44,7 @@ def node_facts(node: Object) -> NodeFacts:
 
 @dataclass(slots=True, eq=False)
 class NodeInfo:
-    """A node with the sums over its pods, which are kept while pods come and go."""
+    """A node with its pods and their resource totals, which are updated as pods come and go."""
 
     facts: NodeFacts
     pods: dict[str, PodInfo] = field(default_factory=dict)
@@ -53,19 +53,21 @@ class NodeInfo:
     assumed_memory: int = 0
     host_ports: list[HostPort] = field(default_factory=list)
     groups: Counter[object] = field(default_factory=Counter)
-    """How many pods of each group run here."""
+    """Number of pods on the node in each group (see `PodInfo.group`)."""
     _usage: str = ""
 
     @property
     def usage(self) -> str:
-        """Equal for nodes with the same resources, and as much of each requested."""
+        """A key that is equal for nodes with the same allocatable and requested resources."""
         if not self._usage:
             amounts = (*self.facts.allocatable.items(), self.assumed_cpu, self.assumed_memory)
             self._usage = repr((amounts, *self.requested.items()))
         return self._usage
 
     def has_victims_of(self, pod: PodInfo) -> bool:
-        """Whether pods of lower priority were preempted here, and have not ended yet."""
+        """Whether preempted pods of lower priority than `pod` are still terminating on this
+        node.
+        """
         return any(each.preempted and each.priority < pod.priority for each in self.pods.values())
 
     def set_facts(self, facts: NodeFacts) -> None:
@@ -82,7 +84,7 @@ class NodeInfo:
             self.groups[pod.group] += 1
 
     def without(self, keys: Iterable[str]) -> "NodeInfo":
-        """A copy that lacks these pods."""
+        """Return a copy of the node without these pods."""
         gone = set(keys)
         copy = NodeInfo(self.facts)
         for key, pod in self.pods.items():

@@ -1,18 +1,18 @@
-"""The pods that wait for a node: whose turn it is, who waits for time, who for the cluster; pure.
+"""The scheduling queue of pods that wait for a node, as a pure state machine.
 
     add ------------> active --pop--> being decided --+--> bound, or deleted: `remove`
                       ^   ^                           |
-         its time has |   | its time is over already  +--> unfit: `unfit`
-             come     |   |                           |       |
-                     back-off <------- wake ------ unschedulable
+         backoff ends |   | backoff is already over   +--> unschedulable: `unfit`
+                      |   |                           |       |
+                     backoff <-------- wake ------ unschedulable
                       ^                               |
                       +---------- failed: `failed` <--+
 
-A pod that fits nowhere is not tried again until something changed that could help it (`wake`), and
-even then not before its back-off, which grows with its attempts. What changes while a pod is being
-decided or bound counts too: nothing is waited for that has happened already. Higher priority goes
-first, and among equals who waits longest. After `flush_after` a pod is tried for no reason at all,
-in case a reason was overlooked.
+An unschedulable pod is not tried again until something changes that could help it (`wake`), and
+even then not before its backoff ends, which grows with its attempts. Changes that happen while a
+pod is being decided or bound count too, so no wake-up is lost. Higher priority goes first, and
+among equals the pod that has waited longest. After `flush_after`, a pod is retried regardless, in
+case a relevant change was missed.
 """
 
 import heapq
@@ -33,10 +33,12 @@ class Place(Enum):
 
 @dataclass(frozen=True, slots=True)
 class PendingConfig:
-    """All times in seconds."""
+    """The backoff and retry times of the scheduling queue, in seconds."""
 
     backoff_first: float = 0.1
-    """Upstream waits a second; here a decision costs less than a millisecond."""
+    """The first backoff. Upstream waits a second, but here a decision takes less than a
+    millisecond.
+    """
     backoff_cap: float = 10.0
     flush_after: float = 300.0
 
@@ -45,19 +47,19 @@ class PendingConfig:
 class _Waiting:
     priority: int
     number: int
-    """Rises with the time of coming; earlier ones go first."""
+    """The pod's arrival sequence number. Lower numbers go first."""
     place: Place
     attempts: int = 0
     not_before: float = 0.0
-    """The end of its back-off."""
+    """The time at which the pod's backoff ends."""
     since: float = 0.0
-    """When it became unschedulable."""
+    """The time at which the pod became unschedulable."""
     wakes: int = 0
-    """How often the cluster had changed when it was taken; -1 once the pod itself has."""
+    """The number of wake-ups when the pod was popped; -1 if the pod itself has changed since."""
 
 
 class PendingPods:
-    """Keys of pods. `now` is in seconds of any steady clock."""
+    """The scheduling queue, which holds pod keys. `now` is in seconds on any monotonic clock."""
 
     def __init__(self, config: PendingConfig) -> None:
         self._config = config
@@ -76,12 +78,12 @@ class PendingPods:
         return key in self._pods
 
     def place(self, key: str) -> Place | None:
-        """Where the pod waits, for those who look into a cluster."""
+        """Return the part of the queue that the pod is in, for diagnostics."""
         pod = self._pods.get(key)
         return None if pod is None else pod.place
 
     def add(self, key: str, priority: int, now: float) -> None:
-        """The pod is new, or has changed in a way that may help it."""
+        """Queue a pod that is new, or has changed in a way that may make it schedulable."""
         pod = self._pods.get(key)
         if pod is None:
             self._numbers += 1
@@ -95,12 +97,14 @@ class PendingPods:
         self._wake(key, pod, now)
 
     def remove(self, key: str) -> None:
-        """The pod waits no longer."""
+        """Remove a pod that no longer needs scheduling."""
         self._pods.pop(key, None)
         self._unschedulable.pop(key, None)
 
     def pop(self) -> str | None:
-        """Whose turn it is; then one of `remove`, `unfit` and `failed` is to follow."""
+        """Return the next pod to schedule. The caller must then call `remove`, `unfit` or
+        `failed`.
+        """
         while self._active:
             priority, number, key = heapq.heappop(self._active)
             pod = self._pods.get(key)
@@ -115,7 +119,7 @@ class PendingPods:
         return None
 
     def unfit(self, key: str, now: float) -> None:
-        """No node will do for the pod, as things are."""
+        """Park a pod for which no node is currently feasible."""
         pod = self._decided(key, now)
         if pod is None:
             return
@@ -126,20 +130,24 @@ class PendingPods:
             self._wake(key, pod, now)
 
     def failed(self, key: str, now: float) -> None:
-        """There was a node, but binding failed: try again after the pod's back-off."""
+        """Retry a pod after its backoff, because a node was found but binding failed."""
         pod = self._decided(key, now)
         if pod is not None:
             self._back_off(key, pod)
 
     def wake(self, now: float, keys: Iterable[str] | None = None) -> None:
-        """The cluster changed in a way that may help these pods, or None: any that fits nowhere."""
+        """Requeue these unschedulable pods, or all if `keys` is None, after a change that may help
+        them.
+        """
         self._wakes += 1
         for key in tuple(self._unschedulable if keys is None else keys):
             if key in self._unschedulable:
                 self._wake(key, self._unschedulable[key], now)
 
     def advance(self, now: float) -> None:
-        """Make active whose back-off is over, and who waited too long for a reason."""
+        """Activate the pods whose backoff has ended, and those unschedulable for longer than
+        `flush_after`.
+        """
         while self._backoff and self._backoff[0][0] <= now:
             _, number, key = heapq.heappop(self._backoff)
             pod = self._pods.get(key)
@@ -152,7 +160,7 @@ class PendingPods:
             self._wake(key, pod, now)
 
     def next_due(self) -> float:
-        """When `advance` will have something to do; FOREVER if never."""
+        """Return the time at which `advance` will next have work, or FOREVER."""
         due = self._backoff[0][0] if self._backoff else FOREVER
         for pod in self._unschedulable.values():
             return min(due, pod.since + self._config.flush_after)

@@ -1,4 +1,4 @@
-"""Writes down why a pod waits: its condition PodScheduled=False, with a reason and a message."""
+"""Writes the condition PodScheduled=False, with a reason and a message, to pods that must wait."""
 
 from typing import Final
 
@@ -18,7 +18,7 @@ SCHEDULER_ERROR: Final = "SchedulerError"
 
 
 class PodConditions:
-    """Keeps the newest verdict on each waiting pod until the API server has it."""
+    """Keeps the latest PodScheduled condition of each waiting pod until the API server has it."""
 
     def __init__(
         self, client: Client, pods: Informer, backoff: Backoff, wall_clock: WallClock
@@ -37,12 +37,12 @@ class PodConditions:
         await self._reconciler.stop()
 
     def say(self, key: str, reason: str, message: str) -> None:
-        """The pod waits because of this."""
+        """Queue a write of the reason why the pod is waiting."""
         self._verdicts[key] = (reason, message)
         self._reconciler.enqueue(key)
 
     def forget(self, key: str) -> None:
-        """The pod waits no longer."""
+        """Drop the pending condition of a pod that is no longer waiting."""
         self._verdicts.pop(key, None)
 
     async def _write(self, key: str) -> Result:
@@ -71,7 +71,7 @@ class PodConditions:
 
 
 def plan_patch(pod: Object, reason: str, message: str, now: float) -> Object | None:
-    """The patch of the pod's status, or None if it says so already. `now`: wall clock seconds."""
+    """Return the status patch that sets the condition, or None if it is set. `now` is Unix time."""
     found = conditions.of(pod, POD_SCHEDULED) or {}
     condition: Object = {"status": conditions.FALSE, "reason": reason, "message": message}
     if generation := meta.generation(pod):

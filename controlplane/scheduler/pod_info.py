@@ -1,6 +1,7 @@
-"""What scheduling needs to know of a pod, worked out once each time the pod changes; pure.
+"""The scheduler's view of a pod, computed once each time the pod changes. Pure.
 
-A pod whose terms cannot be parsed is unschedulable, and still counts where it runs.
+A pod whose affinity or spread terms cannot be parsed is unschedulable, but still counts where it
+runs.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -35,18 +36,18 @@ Resources = Mapping[str, int]
 
 DEFAULT_SCHEDULER: Final = "default-scheduler"
 PREEMPTION_BY_SCHEDULER: Final = "PreemptionByScheduler"
-"""The reason of a victim's condition DisruptionTarget."""
+"""The reason in a victim's DisruptionTarget condition."""
 
 ASSUMED_CPU: Final = quantity.parse("100m").nanos
 ASSUMED_MEMORY: Final = quantity.parse("200Mi").nanos
-"""What a container without a request is taken to use when nodes are compared; upstream's values."""
+"""The usage assumed, when scoring nodes, for a container without a request; upstream's values."""
 
 
 class HostPort(NamedTuple):
-    """A port of the node that the pod needs for itself."""
+    """A host port that the pod needs exclusively."""
 
     address: str
-    """`0.0.0.0` stands for all."""
+    """The host IP; `0.0.0.0` stands for all addresses."""
     protocol: str
     port: int
 
@@ -59,17 +60,19 @@ class HostPort(NamedTuple):
 
 
 class SpreadConstraint(NamedTuple):
-    """How evenly the pods that match `selector` should lie over the values of a node label."""
+    """A topology spread constraint: how evenly matching pods must be spread over a node label's
+    values.
+    """
 
     topology_key: str
     max_skew: int
     required: bool
     selector: LabelSelector | None
-    """None: the pods of the same group."""
+    """Selects the pods to count; None means the pods of the same group."""
     min_domains: int = 1
-    """As long as there are fewer values of the label, the least of them counts as empty."""
+    """While there are fewer domains than this, the minimum pod count is taken to be zero."""
     honors_affinity: bool = True
-    """Whether nodes count only where the pod's node affinity lets it go."""
+    """Whether only the nodes that match the pod's node affinity are counted."""
     honors_taints: bool = False
     """Whether nodes count only if the pod tolerates their taints."""
 
@@ -88,13 +91,15 @@ class SpreadConstraint(NamedTuple):
 
 
 class PodTerm(NamedTuple):
-    """Other pods, and how near is near: on nodes with the same value of a label."""
+    """A pod affinity term: the pods that it matches, and the node label that defines being near
+    them.
+    """
 
     topology_key: str
     selector: LabelSelector
     namespaces: frozenset[str]
     namespace_selector: LabelSelector
-    """Further namespaces, by their labels."""
+    """Selects further namespaces by their labels."""
 
     def matches(self, other: "PodInfo") -> bool:
         return (
@@ -104,28 +109,29 @@ class PodTerm(NamedTuple):
 
 
 class PodAffinity(NamedTuple):
-    """Which pods this one wants near it, and which far from it."""
+    """A pod's required and preferred affinity and anti-affinity terms."""
 
     near: tuple[PodTerm, ...] = ()
     apart: tuple[PodTerm, ...] = ()
-    """Required, as `near` is."""
+    """The required anti-affinity terms; `near` has the required affinity terms."""
     preferred: tuple[tuple[int, PodTerm], ...] = ()
-    """Weights above zero want such pods near, below zero far."""
+    """The preferred terms with their weights: positive for affinity, negative for anti-affinity."""
 
 
 class PodClaim(NamedTuple):
     """A claim that the pod names, or that is created for it alone."""
 
     name: str
-    """Empty for a ResourceClaim that has not been created yet."""
+    """The claim's name; empty for a ResourceClaim that has not been created yet."""
     ephemeral: bool
 
 
 @dataclass(slots=True)
 class PodInfo:
-    """One pod in one state; equal if nothing changed that matters for where pods fit.
+    """The fields of a pod that scheduling uses. Equal if nothing relevant to placement has changed.
 
-    It is never changed, but not frozen: that would make it four times as slow to create.
+    Instances are never modified. The class is not frozen because that makes creation four times
+    slower.
     """
 
     key: str
@@ -134,48 +140,50 @@ class PodInfo:
     namespace_labels: Mapping[str, str]
     labels: Mapping[str, str]
     node_name: str
-    """Where it is bound to; empty if it waits."""
+    """The node that the pod is bound to; empty if it is unscheduled."""
     priority: int
     requests: Resources
-    """What it is promised; every pod also takes one of `pods`."""
+    """The pod's effective requests. Every pod also takes one of `pods`."""
     assumed_cpu: int
     assumed_memory: int
-    """What it is taken to use when nodes are compared."""
+    """The usage assumed when scoring nodes, with defaults for missing requests."""
     host_ports: tuple[HostPort, ...]
     nodes: NodeSelection
-    """Which ones may have it."""
+    """The pod's node selector and required node affinity."""
     preferred_terms: tuple[tuple[int, NodeTerm], ...]
-    """Weight (1 to 100) and what earns it."""
+    """The preferred node affinity terms, each with its weight from 1 to 100."""
     tolerations: tuple[Toleration, ...]
     spread: tuple[SpreadConstraint, ...]
     affinity: PodAffinity
     claims: tuple[PodClaim, ...]
-    """PersistentVolumeClaims."""
+    """The pod's PersistentVolumeClaims."""
     resource_claims: tuple[PodClaim, ...]
     images: tuple[str, ...]
-    """With their tags."""
+    """The pod's image names, with their tags."""
     unreadable: str
-    """What is wrong with its terms about other pods; empty if all can be parsed. Such a pod is
-    unschedulable."""
+    """The error from parsing the pod's terms about other pods, which makes it unschedulable; else
+    empty.
+    """
     group: object
-    """Equal for the pods that one owner made, or failing an owner, that are labelled alike: they
-    are spread over nodes. None for a pod that stands alone."""
+    """A key shared by the pods of one owner, or by ownerless pods with equal labels, which are
+    spread over nodes. None for a pod that stands alone.
+    """
     finished: bool
-    """It ended, or is about to vanish, without needing its node any more."""
+    """Whether the pod has ended, or is about to vanish, and no longer needs its node."""
     waits: bool
-    """It has no node and needs one, from the scheduler named in `scheduler_name`."""
+    """Whether the pod still needs a node from the scheduler named in `scheduler_name`."""
     gated: bool
-    """It has scheduling gates."""
+    """Whether the pod has scheduling gates."""
     scheduler_name: str
     preempts: bool
-    """Whether pods of lower priority may go for it."""
+    """Whether the pod may preempt pods of lower priority."""
     deleting: bool
     preempted: bool
-    """It is being deleted to make room for another."""
+    """Whether the pod is being deleted to make room for another."""
     started: str = field(compare=False)
-    """When it began to run, as the API writes times; empty before."""
+    """The pod's start time as an API timestamp; empty if it has not started."""
     nominated_node: str = field(default="", compare=False)
-    """Where room is being made for it."""
+    """The node on which preemption is making room for the pod."""
 
     @property
     def claim_keys(self) -> list[str]:
@@ -183,13 +191,15 @@ class PodInfo:
 
     @property
     def signature(self) -> object:
-        """Equal for pods that every plug-in treats alike; None for one that is like no other."""
+        """A key that is equal for pods that every plugin treats alike; None if the pod is
+        unique.
+        """
         unique = self.claims or self.resource_claims or self.nominated_node
         return None if unique else _all_but_identity(self)
 
     @property
     def reference(self) -> Object:
-        """As much of the pod as an Event about it needs."""
+        """A minimal pod object, with just enough for an Event about it."""
         name = meta.split_key(self.key)[1]
         metadata = {"name": name, "namespace": self.namespace, "uid": self.uid}
         return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
@@ -201,7 +211,7 @@ _all_but_identity = attrgetter(
 
 
 def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> PodInfo:
-    """Raises ValueError or KeyError for a pod that no API server would have accepted."""
+    """Extract the scheduling fields of a pod. Raises ValueError or KeyError if it is malformed."""
     spec = pod["spec"]
     phase = (pod.get("status") or {}).get("phase", "")
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}

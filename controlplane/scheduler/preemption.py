@@ -1,9 +1,10 @@
-"""Room for a pod that fits nowhere: which pods of lower priority go, on which node. Pure.
+"""Preemption: chooses a node and the lower-priority pods to delete for an unschedulable pod. Pure.
 
-On each node where that can help, all pods of lower priority are taken away in thought; if the pod
-fits then, as many as possible are given back, first those that a PodDisruptionBudget protects, then
-the most important. Of all nodes the one is chosen where the least is lost.
-Source: the Kubernetes document "Pod Priority and Preemption", the plug-in DefaultPreemption.
+On each node where preemption can help, all pods of lower priority are tentatively removed. If the
+pod then fits, as many as possible are put back: first those that a PodDisruptionBudget protects,
+then the most important. The node where the least is lost is chosen.
+
+Source: the Kubernetes document "Pod Priority and Preemption", the plugin DefaultPreemption.
 """
 
 from collections import Counter
@@ -26,43 +27,47 @@ NOT_HELPFUL: Final = "Preemption is not helpful for scheduling"
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """A PodDisruptionBudget."""
+    """The parts of a PodDisruptionBudget that preemption uses."""
 
     namespace: str
     selector: LabelSelector
     allowed: int
-    """Pods that may go now."""
+    """Number of disruptions currently allowed."""
     disrupted: frozenset[str] = frozenset()
-    """Keys of the pods that are about to be deleted, and that `allowed` has paid for."""
+    """Keys of the pods that are about to be deleted and have already been subtracted from
+    `allowed`.
+    """
     version: str = ""
-    """Its resourceVersion."""
+    """The budget's resourceVersion."""
 
     def covers(self, pod: PodInfo) -> bool:
-        """Whether it would cost the budget something if the pod went."""
+        """Whether deleting the pod would use up one of the budget's allowed disruptions."""
         if self.namespace != pod.namespace or pod.deleting or pod.key in self.disrupted:
             return False
         return self.selector.matches(pod.labels)
 
     def after(self, victims: Iterable[PodInfo]) -> "Budget":
-        """What is left when these are gone."""
+        """Return the budget as it will be once these victims are deleted."""
         keys = {victim.key for victim in victims if self.covers(victim)}
         return replace(self, allowed=self.allowed - len(keys), disrupted=self.disrupted | keys)
 
 
 @dataclass(frozen=True, slots=True)
 class Preemption:
-    """The pod will fit on this node when its victims are gone."""
+    """A node, and the victims to delete so that a pod will fit there."""
 
     node_name: str
     victims: tuple[PodInfo, ...]
     violations: int = 0
-    """Victims that go in spite of their budget."""
+    """Number of victims whose deletion violates a disruption budget."""
 
 
 def preempt(
     pod: PodInfo, snapshot: Snapshot, profile: Profile, budgets: Sequence[Budget]
 ) -> Preemption | str:
-    """The best preemption, or why there is none, as the end of an Event's text."""
+    """Return the best preemption, or the reason why there is none, worded as the end of an
+    Event.
+    """
     if not pod.preempts:
         return NEVER
     cycle = Cycle(pod, snapshot, profile)
@@ -91,7 +96,7 @@ def preempt(
 
 
 def _may_help(cycle: Cycle, node: NodeInfo) -> bool:
-    """Whether the node might have the pod if it had fewer others."""
+    """Whether the node might accept the pod if it had fewer other pods."""
     if cycle.rejection is not None:
         return False
     rejection = cycle.filter(node)
@@ -104,7 +109,10 @@ def _may_help(cycle: Cycle, node: NodeInfo) -> bool:
 
 
 def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preemption | Sequence[str]:
-    """Or the reasons against the node. What is promised to pods no less important stays theirs."""
+    """Choose the victims on one node, or return the reasons why preemption fails there.
+
+    Room that is reserved for nominated pods of equal or higher priority stays theirs.
+    """
     pod = cycle.pod
     lower = [other for other in node.pods.values() if other.priority < pod.priority]
     if not lower:
@@ -124,7 +132,9 @@ def _victims(cycle: Cycle, node: NodeInfo, budgets: Sequence[Budget]) -> Preempt
 
 
 def _protected(pods: Iterable[PodInfo], budgets: Sequence[Budget]) -> set[str]:
-    """Keys of the pods that are one too many for a budget, if all of these go."""
+    """Return the keys of the pods whose deletion would exceed a budget if all of these were
+    deleted.
+    """
     left = [budget.allowed for budget in budgets]
     found = set()
     for pod in pods:
@@ -137,16 +147,20 @@ def _protected(pods: Iterable[PodInfo], budgets: Sequence[Budget]) -> set[str]:
 
 
 def _importance(pod: PodInfo) -> tuple[int, str]:
-    """Sorts the most important first: of high priority, and running for long."""
+    """Return a sort key that puts the most important pods first: highest priority, then longest
+    running.
+    """
     return -pod.priority, pod.started or "not yet"
 
 
 def _oldest_victim(preemption: Preemption) -> str:
-    """When the most important one started."""
+    """Return the start time of the most important victim."""
     return min(map(_importance, preemption.victims), default=(0, ""))[1]
 
 
 def _loss(preemption: Preemption) -> tuple[int, int, int, int]:
-    """Priorities are made positive: one more victim is never a smaller loss."""
+    """Return the cost of a preemption. Priorities are made positive, so more victims never cost
+    less.
+    """
     priorities = [victim.priority + 2**31 for victim in preemption.victims]
     return preemption.violations, max(priorities, default=0), sum(priorities), len(priorities)

@@ -1,4 +1,4 @@
-"""Carries out what `preemption` decides: the victims get a condition, and are deleted."""
+"""Carries out a preemption: marks the victims with DisruptionTarget and deletes them."""
 
 import contextlib
 import logging
@@ -26,11 +26,11 @@ log = logging.getLogger(__name__)
 class _Victim(NamedTuple):
     pod: PodInfo
     budget_versions: frozenset[str]
-    """Of the time when it was chosen."""
+    """The resourceVersions of the budgets when the victim was chosen."""
 
 
 class Preemptor:
-    """Makes room for pods that fit nowhere."""
+    """Finds and deletes victims to make room for unschedulable pods."""
 
     def __init__(
         self,
@@ -48,12 +48,14 @@ class Preemptor:
         self._under_way: set[str] = set()
         """Keys of the pods for which victims are being deleted."""
         self._victims: dict[str, _Victim] = {}
-        """Those that may not have ended yet; budgets may not know of them."""
+        """The victims that may not have ended yet, which the budgets may not account for."""
         self._futile: tuple[object, str] = (None, "")
-        """For which pods and generation of the cluster nothing could be done last, and why."""
+        """The pod signature and cluster generation for which preemption last failed, and the
+        reason.
+        """
 
     def find(self, pod: PodInfo, cluster: Cluster, profile: Profile) -> Preemption | str:
-        """What to do for the pod, or why nothing can be done."""
+        """Return the preemption for a pod, or the reason why none is possible."""
         if pod.key in self._under_way:
             return preemption.WAITING
         situation = (pod.signature, cluster.generation)
@@ -68,7 +70,11 @@ class Preemptor:
         await self._budgets.wait_synced()
 
     def _budgets_left(self) -> list[Budget]:
-        """A budget is taken to know of a victim once that terminates and the budget has changed."""
+        """Return the budgets minus the victims that they do not account for yet.
+
+        A budget is assumed to account for a victim once that is terminating and the budget has
+        changed.
+        """
         running = set()
         for key, victim in list(self._victims.items()):
             found = self._pods.get(key)
@@ -88,7 +94,7 @@ class Preemptor:
     async def carry_out(
         self, pod: PodInfo, found: Preemption, displaced: Sequence[PodInfo]
     ) -> bool:
-        """Nominate the node and delete its victims; returns whether all of that succeeded.
+        """Nominate the node and delete its victims, and return whether all of that succeeded.
 
         `displaced` are the pods that the node was promised to before.
         """
@@ -107,7 +113,7 @@ class Preemptor:
             for victim in found.victims:
                 await self._evict(victim, pod, found.node_name)
         except (ApiError, TransportError) as error:
-            log.info("no room could be made for %s: %s", pod.key, error)
+            log.info("preemption for %s failed: %s", pod.key, error)
             for victim in found.victims:
                 self._victims.pop(victim.key, None)
             return False
@@ -116,7 +122,7 @@ class Preemptor:
         return True
 
     async def withdraw(self, pod: PodInfo) -> None:
-        """No room is made for the pod any more."""
+        """Clear the pod's `nominatedNodeName`, because no room is being made for it any more."""
         with contextlib.suppress(ApiError, TransportError):
             await self._patch(pod, {"nominatedNodeName": None})
 

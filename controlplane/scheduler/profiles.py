@@ -1,4 +1,4 @@
-"""Which plug-ins decide for one scheduler name, and how much each counts. Pure."""
+"""Scheduling profiles: the plugins and weights used for each scheduler name. Pure."""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
@@ -32,18 +32,18 @@ from podling.controlplane.scheduler.plugins.volume_zone import VolumeZone
 from podling.controlplane.scheduler.pod_info import DEFAULT_SCHEDULER, PodInfo
 
 MIN_FEASIBLE_NODES: Final = 100
-"""This many nodes that may have a pod are always looked for."""
+"""Smallest number of feasible nodes to look for before stopping the search."""
 
 
 @dataclass(frozen=True, slots=True)
 class Listers:
-    """What plug-ins read beside nodes and pods; by default there is nothing."""
+    """The objects that plugins read besides nodes and pods. By default there are none."""
 
     volumes_of: Callable[[PodInfo], PodVolumes] = lambda pod: NO_VOLUMES
     storage: GetObject = lambda kind, key: None
-    """Volumes, their claims and classes, and CSINodes."""
+    """Reads PersistentVolumes, their claims and classes, and CSINodes."""
     devices: GetObject = lambda kind, key: None
-    """ResourceClaims and DeviceClasses."""
+    """Reads ResourceClaims and DeviceClasses."""
     allocator_for: Callable[[NodeFacts], Allocator] = lambda node: Allocator(
         Inventory(), Allocations(), node
     )
@@ -53,28 +53,30 @@ class Listers:
 class EnabledPlugin:
     plugin: Plugin[Any]
     weight: int = 1
-    """Of its score among those of the others; 0: it does not score."""
+    """The weight of the plugin's score; 0 turns its scoring off."""
     filters: bool = True
 
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """How pods of one `schedulerName` are scheduled."""
+    """The plugins and settings that schedule the pods of one `schedulerName`."""
 
     plugins: tuple[EnabledPlugin, ...]
-    """In the order in which they filter: a node is out at the first objection."""
+    """The plugins in filter order. The first rejection rules a node out."""
     scheduler_name: str = DEFAULT_SCHEDULER
     preempts: bool = True
-    """Whether pods of lower priority may have to go."""
+    """Whether pods of lower priority may be preempted."""
     percentage_of_nodes_to_score: int = 0
-    """Of all nodes, once this many may have the pod, no further one is tried; 0: 100 nodes."""
+    """Stop filtering once this percentage of all nodes is feasible; 0 means once 100 nodes are."""
     preemption_candidates: tuple[int, int] = (100, 0)
-    """Nodes with victims that are looked for: a number, or a percentage if that is more."""
+    """Number of preemption candidates to look for, as (count, percentage of nodes); the larger
+    applies.
+    """
     volume_bind_timeout: float = 600.0
-    """Seconds that a pod's volumes may take."""
+    """Seconds to wait for a pod's volumes to be bound."""
 
     def using(self, plugin: Plugin[Any]) -> "Profile":
-        """With `plugin` in place of the one of its name, if that is enabled."""
+        """Return the profile with `plugin` replacing the enabled plugin of the same name."""
         plugins = tuple(
             replace(each, plugin=plugin) if each.plugin.name == plugin.name else each
             for each in self.plugins
@@ -92,10 +94,10 @@ class Profile:
         return all(each.plugin.pre_enqueue(pod) for each in self.plugins)
 
     def may_help(self, pod: PodInfo, rejected_by: Collection[str], change: Change) -> bool:
-        """Whether a pod that these plug-ins rejected may find a node after this change.
+        """Whether a pod that these plugins rejected may find a node after this change.
 
-        That one node has changed helps only if none of them rejects it now, or preemption could
-        change that; any other change helps if one of them says so.
+        A change of one node helps only if none of them rejects that node now, or preemption could
+        fix that. Any other change helps if one of the plugins says so.
         """
         plugins = [each.plugin for each in self.plugins if each.plugin.name in rejected_by]
         if not isinstance(change, NodeChange):
@@ -108,7 +110,9 @@ class Profile:
         return all(plugin.woken_by(pod, change) for plugin in plugins)
 
     def _is_worth_waiting(self, pod: PodInfo, change: NodeChange) -> bool:
-        """Whether the pod's nominated node still has victims, and could take it after them."""
+        """Whether the pod's nominated node still has victims, and could take the pod once they are
+        gone.
+        """
         return change.node.has_victims_of(pod) and all(
             each.plugin.woken_by(pod, change)
             for each in self.plugins
@@ -117,7 +121,7 @@ class Profile:
 
 
 def default_plugins(listers: Listers) -> Mapping[str, EnabledPlugin]:
-    """Upstream's plug-ins with upstream's weights, by name, in upstream's order."""
+    """Return the default plugins by name, with upstream's weights and in upstream's order."""
     enabled = (
         EnabledPlugin(SchedulingGates(), 0),
         EnabledPlugin(NodeUnschedulable(), 0),

@@ -1,4 +1,4 @@
-"""Which pods that fit nowhere a change of the cluster may help: only they are woken. Pure."""
+"""Queueing hints, which wake only the unschedulable pods that a cluster change may help. Pure."""
 
 from typing import NamedTuple
 
@@ -14,15 +14,17 @@ class _Rejected(NamedTuple):
 
 
 class QueueingHints:
-    """Remembers which plug-ins rejected each pod, and asks them about a change."""
+    """Remembers which plugins rejected each pod, and asks them whether a change may help it."""
 
     def __init__(self) -> None:
         self._pods: dict[str, _Rejected] = {}
         self._by_other_pods: dict[str, _Rejected] = {}
-        """Those that the pods of other nodes kept out: pods come and go all the time."""
+        """The pods rejected because of pods on other nodes; kept apart since pod changes are
+        frequent.
+        """
 
     def record(self, pod: PodInfo, profile: Profile, rejected_by: frozenset[str]) -> None:
-        """These plug-ins rejected nodes for the pod, or the pod as a whole."""
+        """Record the plugins that rejected nodes for the pod, or the pod as a whole."""
         self.forget(pod.key)
         rejected = self._pods[pod.key] = _Rejected(pod, profile, rejected_by)
         if any(
@@ -31,12 +33,12 @@ class QueueingHints:
             self._by_other_pods[pod.key] = rejected
 
     def forget(self, key: str) -> None:
-        """The pod waits no longer."""
+        """Forget a pod that is no longer waiting."""
         self._pods.pop(key, None)
         self._by_other_pods.pop(key, None)
 
     def woken_by(self, change: Change) -> list[str]:
-        """Keys of the pods that may find a node now."""
+        """Return the keys of the pods that may find a node after this change."""
         pods = self._by_other_pods if isinstance(change, PodChange | TopologyChange) else self._pods
         return [
             key

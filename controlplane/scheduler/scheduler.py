@@ -1,11 +1,11 @@
-"""The loop that gives pods to nodes.
+"""The scheduler's main loop, which assigns pods to nodes.
 
     informer says a pod waits -> `PendingPods` -> decide on the snapshot -> assume -> POST binding
                                       ^                  |                              |
                                       +--- unfit: condition and Event ---- refused: forget
 
-Decisions are made one at a time and never wait; bindings are under way at the same time, as many as
-the configuration allows. Everything is woken by what the informers report: nothing polls.
+Decisions are made one at a time and never block. Bindings run concurrently, up to the configured
+limit. Everything is driven by informer notifications; nothing polls.
 """
 
 import asyncio
@@ -57,11 +57,13 @@ log = logging.getLogger(__name__)
 SCHEDULED: Final = "Scheduled"
 FAILED_SCHEDULING: Final = "FailedScheduling"
 DECISIONS_IN_A_ROW: Final = 16
-"""Before the rest of the process has its turn; their bindings reach the store together."""
+"""Decisions made before yielding to the event loop. Their bindings reach the store together."""
 
 
 class Scheduler:
-    """A component, to be run by the leader only: two at a time do no harm but double the work."""
+    """The scheduler component. Only the leader should run it; two are harmless but double the
+    work.
+    """
 
     def __init__(
         self,
@@ -120,7 +122,9 @@ class Scheduler:
         await self._conditions.stop()
 
     def _namespace_changed(self, name: str) -> None:
-        """Affinity terms select pods by the labels of their namespaces."""
+        """Reread a namespace's pods when its labels change, because affinity terms select by those
+        labels.
+        """
         labels, known = self._namespaces.labels(name), self._namespace_labels.get(name)
         if labels is None:
             self._namespace_labels.pop(name, None)
@@ -170,7 +174,7 @@ class Scheduler:
         return profile is not None and profile.may_enqueue(info)
 
     def _read(self, pod: Object) -> PodInfo:
-        """Whatever this raises, the informer logs; it concerns no other pod."""
+        """Parse a pod. An exception is logged by the informer and affects no other pod."""
         namespace = meta.namespace(pod)
         labels = self._namespaces.labels(namespace) or {}
         try:
@@ -212,7 +216,7 @@ class Scheduler:
             self._withdraw(key)
 
     def _withdraw(self, key: str) -> None:
-        """What was promised to the pod is free for others."""
+        """Cancel the pod's nomination, which frees the reserved room for other pods."""
         if node_name := self._cluster.nominated_node(key):
             self._cluster.withdraw(key)
             self._notify_node_change(node_name)
@@ -227,7 +231,7 @@ class Scheduler:
             self._notify(NodeChange(node))
 
     def _notify(self, change: Change) -> None:
-        """Wake the pods that fit nowhere and that this may help."""
+        """Wake the unschedulable pods that this change may help."""
         keys = self._hints.woken_by(change)
         if keys:
             self._wake(keys)
@@ -246,7 +250,7 @@ class Scheduler:
                 self._schedule(pod)
             except Exception as error:
                 # One strange pod must not keep all others waiting.
-                log.exception("cannot decide about %s", pod.key)
+                log.exception("cannot schedule %s", pod.key)
                 self._pending.failed(pod.key, self._now())
                 self._slots.release()
                 self._refuse(pod, pod_conditions.SCHEDULER_ERROR, f"cannot decide: {error!r}")
@@ -255,7 +259,7 @@ class Scheduler:
                 await asyncio.sleep(0)
 
     async def _next(self) -> str:
-        """The key of the pod whose turn it is."""
+        """Wait for the next pod to schedule, and return its key."""
         while True:
             self._pending.advance(self._now())
             key = self._pending.pop()
@@ -268,7 +272,9 @@ class Scheduler:
                     await self._news.wait()
 
     def _schedule(self, pod: PodInfo) -> None:
-        """Decide, and do what was decided; owns one slot."""
+        """Choose a node for the pod and act on the result. The caller has taken one binding slot
+        for it.
+        """
         if (nominated := self._cluster.nominated_node(pod.key)) != pod.nominated_node:
             pod = replace(pod, nominated_node=nominated)
         profile = self._profiles[pod.scheduler_name]
@@ -276,7 +282,7 @@ class Scheduler:
         if isinstance(verdict, Placement):
             self._place(pod, verdict.node_name, profile)
             return
-        log.debug("%s fits nowhere: %s", pod.key, verdict.message)
+        log.debug("%s is unschedulable: %s", pod.key, verdict.message)
         self._hints.forget(pod.key)
         message = verdict.message
         if profile.preempts and verdict.rejected_by:
@@ -290,7 +296,7 @@ class Scheduler:
         self._slots.release()
 
     def _place(self, pod: PodInfo, node_name: str, profile: Profile) -> None:
-        """Count the pod on its node from now on, and begin to bind it; passes the slot on."""
+        """Assume the pod on its node and start binding it. The binding task takes over the slot."""
         node = self._cluster.snapshot().by_name[node_name].facts
         steps = self._binder.reserve(pod, node, profile, partial(self._cluster.is_assumed, pod))
         self._hints.forget(pod.key)
@@ -298,7 +304,7 @@ class Scheduler:
         self._tasks.spawn(self._bind(pod, node_name, steps), name=f"bind {pod.key}")
 
     def _preempt(self, pod: PodInfo, profile: Profile) -> str:
-        """Make room for the pod if that can be; returns what is to be said if it cannot."""
+        """Start a preemption for the pod if possible; otherwise return the reason to report."""
         found = self._preemptor.find(pod, self._cluster, profile)
         if isinstance(found, Preemption):
             self._withdraw(pod.key)
@@ -336,7 +342,9 @@ class Scheduler:
             self._slots.release()
 
     def _binding_failed(self, pod: PodInfo, node_name: str, error: Exception) -> None:
-        """Whether it was bound may be unknown; if it was, the informer will say so."""
+        """Requeue a pod whose binding failed. If it was bound after all, the informer will show
+        that.
+        """
         log.info("binding %s to %s failed: %s", pod.key, node_name, error)
         removed = self._cluster.forget(pod.key) if self._cluster.is_assumed(pod) else None
         if removed is None:

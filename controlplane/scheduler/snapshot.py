@@ -1,7 +1,7 @@
-"""The cluster as scheduling sees it: nodes, what is bound to them and what was just given to them.
+"""The scheduler's view of the cluster: nodes, and the pods bound to them or assumed on them. Pure.
 
-A pod that was decided upon counts from that moment (`assume`), long before the API server reports
-its binding, so decisions can follow one another without waiting. Pure.
+A pod counts on its node from the moment of the decision (`assume`), long before the API server
+reports its binding, so decisions can follow one another without waiting.
 """
 
 from collections import Counter
@@ -16,26 +16,28 @@ from podling.kube.objects.node_selection import topology_labels
 
 Key = TypeVar("Key", bound=Hashable)
 Nominations = Mapping[str, Mapping[str, PodInfo]]
-"""Node -> the pods that wait for their victims there to end, by key."""
+"""For each node, the nominated pods that wait for their victims to end, by key."""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """What one decision reads. It is of now: the next change of the cluster shows through it."""
+    """The cluster state that one decision reads. It is a live view, so later changes show
+    through.
+    """
 
     nodes: tuple[NodeInfo, ...]
-    """Every node there is, in an order that is stable while none comes or goes."""
+    """All nodes, in an order that is stable until one is added or removed."""
     by_name: Mapping[str, NodeInfo]
     affinities: Collection[PodAffinity]
-    """Each that a pod on a node has, once."""
+    """The distinct pod affinities of the pods on nodes."""
     image_nodes: Mapping[str, int]
-    """How many nodes have each image."""
+    """The number of nodes that have each image."""
     label_keys: Collection[str]
-    """Those that any node has."""
+    """The label keys that at least one node has."""
     nominated: Nominations
     counts: DomainCounts
     trial: NodeInfo | None = None
-    """Counted in place of the node of its name."""
+    """A hypothetical node that is counted in place of the real one of the same name."""
 
     @classmethod
     def of(cls, nodes: Sequence[NodeInfo], nominated: Nominations | None = None) -> "Snapshot":
@@ -50,7 +52,7 @@ class Snapshot:
         )
 
     def count(self, query: PodQuery) -> Mapping[str, int]:
-        """How many pods the query matches in each domain."""
+        """Return the number of pods that the query matches in each topology domain."""
         counts = self.counts.count(query, self.nodes)
         if self.trial is None or (domain := query.domain(self.trial.facts)) is None:
             return counts
@@ -58,12 +60,14 @@ class Snapshot:
         return {**counts, domain: counts[domain] + more} if more else counts
 
     def replacing(self, node: NodeInfo) -> "Snapshot":
-        """As it would be if the node of that name had these pods."""
+        """Return the snapshot as it would be if `node` replaced the node of the same name."""
         affinities = {*self.affinities, *_affinities(node.pods.values())}
         return replace(self, trial=node, affinities=affinities)
 
     def promised(self, node: NodeInfo, pod: PodInfo) -> NodeInfo:
-        """The node as `pod` has to see it: with what was promised to pods no less important."""
+        """Return the node with its nominated pods added, if their priority is at least that of
+        `pod`.
+        """
         nominated = self.nominated.get(node.facts.name)
         if not nominated:
             return node
@@ -83,7 +87,7 @@ class Snapshot:
 
 
 class Cluster:
-    """Nodes and the pods on them, kept up to date by what is reported."""
+    """The scheduler's cache of nodes and the pods on them, updated from the informers."""
 
     def __init__(self) -> None:
         self._nodes: dict[str, NodeInfo] = {}
@@ -99,7 +103,9 @@ class Cluster:
         self._nominated_node: dict[str, str] = {}
         self._snapshot: Snapshot | None = None
         self.generation = 0
-        """Rises with every change that a decision could see; by one when a pod is assumed."""
+        """A counter of the changes that could affect a decision. Assuming a pod adds exactly
+        one.
+        """
 
     def snapshot(self) -> Snapshot:
         if self._snapshot is None:
@@ -118,11 +124,11 @@ class Cluster:
         return self._nodes.get(name)
 
     def pod(self, key: str) -> PodInfo | None:
-        """One that is bound or assumed."""
+        """Return a bound or assumed pod, or None."""
         return self._pods.get(key)
 
     def set_node(self, facts: NodeFacts) -> bool:
-        """The node is so; whether that is news."""
+        """Add or update a node, and return whether anything changed."""
         node = self._nodes.get(facts.name)
         if node is not None:
             if node.facts == facts:
@@ -148,9 +154,10 @@ class Cluster:
             self._homeless[name] = set(node.pods)
 
     def set_pod(self, pod: PodInfo) -> PodInfo | None:
-        """The API server says that `pod` is bound; an assumption about it is settled.
+        """Record a pod that the API server reports as bound, which confirms any assumption about
+        it.
 
-        Returns what was known of it.
+        Returns the pod's previous state, if it was known.
         """
         known = self._pods.get(pod.key)
         if known == pod and (node := self._nodes.get(pod.node_name)) is not None:
@@ -162,7 +169,7 @@ class Cluster:
         return known
 
     def remove_pod(self, key: str) -> PodInfo | None:
-        """The pod needs no node any more; returns what it was, if it had one."""
+        """Remove a pod from its node, and return its last state, or None if it had no node."""
         self._assumed.discard(key)
         pod = self._pods.pop(key, None)
         if pod is None:
@@ -179,7 +186,7 @@ class Cluster:
         return pod
 
     def assume(self, pod: PodInfo, node_name: str) -> PodInfo:
-        """`pod` was given to the node, and the API server is about to get its binding."""
+        """Count `pod` on the node before the API server has its binding."""
         node = self._nodes.get(node_name)
         added = topology_labels(node.facts.labels) if node is not None else {}
         placed = replace(pod, node_name=node_name, waits=False, labels={**pod.labels, **added})
@@ -188,9 +195,9 @@ class Cluster:
         return placed
 
     def nominate(self, pod: PodInfo, node_name: str) -> list[PodInfo]:
-        """Room is being made for `pod` there; returns whom that room was promised to before.
+        """Nominate `pod` for a node, and return the pods that this displaces.
 
-        Pods of lower priority lose their nomination: they have to look for another node.
+        Pods of lower priority lose their nomination, and must look for another node.
         """
         self.withdraw(pod.key)
         others = self._nominated.setdefault(node_name, {})
@@ -203,11 +210,11 @@ class Cluster:
         return displaced
 
     def nominated_node(self, key: str) -> str:
-        """Where room is being made for the pod; empty: nowhere."""
+        """Return the node that the pod is nominated for; empty if there is none."""
         return self._nominated_node.get(key, "")
 
     def withdraw(self, key: str) -> None:
-        """The pod needs what it was promised no longer."""
+        """Cancel the pod's nomination."""
         node_name = self._nominated_node.pop(key, None)
         if node_name is not None:
             others = self._nominated[node_name]
@@ -217,11 +224,11 @@ class Cluster:
                 del self._nominated[node_name]
 
     def is_assumed(self, pod: PodInfo) -> bool:
-        """Whether this very pod, and not an earlier one of its name, was given to a node."""
+        """Whether this pod, and not an earlier one of the same name, is assumed on a node."""
         return pod.key in self._assumed and self._pods[pod.key].uid == pod.uid
 
     def forget(self, key: str) -> PodInfo | None:
-        """The API server refused the binding of an assumed pod; None if it is not assumed."""
+        """Remove and return an assumed pod whose binding was refused; None if it is not assumed."""
         return self.remove_pod(key) if key in self._assumed else None
 
     def _place(self, pod: PodInfo) -> None:

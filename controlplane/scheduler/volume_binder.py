@@ -1,7 +1,7 @@
-"""Reads what pods claim, and has it bound before a pod is given to its node.
+"""Reads pods' PersistentVolumeClaims, and gets them bound before a pod is bound to its node.
 
-What was decided for one pod counts for the next before the API server reports it: a volume is
-promised once, and pods that share a claim follow it to its node.
+A decision for one pod counts for the next before the API server reports it. So a volume is promised
+only once, and pods that share a claim follow it to its node.
 """
 
 import asyncio
@@ -20,11 +20,11 @@ from podling.kube.objects.meta import Object
 
 
 class VolumesNotBoundError(Exception):
-    """The pod has to be scheduled again; the text says why."""
+    """A pod's volumes could not be bound, so it must be scheduled again. The message says why."""
 
 
 class VolumeBinder:
-    """Volumes, claims and classes as the scheduler sees them."""
+    """The scheduler's view of volumes, claims and StorageClasses, and its writes to them."""
 
     def __init__(self, client: Client, informers: InformerFactory) -> None:
         self._client = client
@@ -35,15 +35,15 @@ class VolumeBinder:
         others = (self._volumes, self._classes, informers.informer(kinds.CSI_NODE))
         self._informers = {informer.kind: informer for informer in (self._claims, *others)}
         self._promised: dict[str, str] = {}
-        """Volume -> the claim that gets it."""
+        """Maps each promised volume's name to the key of its claim."""
         self._selected: dict[str, str] = {}
-        """Claim -> the node on which it gets a volume."""
+        """Maps a claim's key to the node for which its volume will be provisioned."""
         self._news = asyncio.Event()
 
     def subscribe(self, changed: Callable[[str], None]) -> list[Callable[[], None]]:
-        """Call `changed` with the key of a claim, or "" if any may be concerned.
+        """Call `changed` with the key of a changed claim, or with "" if any claim may be affected.
 
-        Returns what ends the subscriptions.
+        Returns the functions that unsubscribe.
         """
 
         def notify(key: str) -> None:
@@ -88,7 +88,9 @@ class VolumeBinder:
         ]
 
     def assume(self, pod_volumes: PodVolumes, node: NodeFacts) -> Bindings | None:
-        """What `bind` has to do for a pod that was given to the node; None: nothing."""
+        """Reserve volumes on the node for a pod, and return the work for `bind`; None if there is
+        none.
+        """
         if not pod_volumes.unbound:
             return None
         bindings = volume_binding.plan(pod_volumes, node)
@@ -102,7 +104,8 @@ class VolumeBinder:
     async def bind(
         self, bindings: Bindings, node: NodeFacts, is_wanted: Callable[[], bool], timeout: float
     ) -> None:
-        """Write what was decided, and wait `timeout` seconds for the controllers to bind it all.
+        """Write the bindings, and wait up to `timeout` seconds for the controllers to complete
+        them.
 
         Raises the client's errors, and VolumesNotBoundError.
         """
@@ -129,23 +132,26 @@ class VolumeBinder:
                 self._selected.pop(meta.key(claim), None)
 
     def look_again(self) -> None:
-        """A pod is gone whose volumes may be waited for."""
+        """Wake the waiting `bind` calls, because a pod whose volumes they wait for may be gone."""
         self._news.set()
 
     async def _select_node(self, claim: Object, node_name: str) -> Object:
-        """The claim as it is then; another pod with the same one may have written it before."""
+        """Annotate a claim with the selected node and return it. A pod that shares it may have done
+        so.
+        """
         patch = {"metadata": {"annotations": {volumes.SELECTED_NODE: node_name}}}
         name, namespace = meta.name(claim), meta.namespace(claim)
         patched = await self._client.patch(kinds.PERSISTENT_VOLUME_CLAIM, name, patch, namespace)
         if meta.uid(patched) != meta.uid(claim):
-            raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" is another one by now')
+            raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" was replaced in the meantime')
         return patched
 
     def _is_bound(self, claim: Object, chosen: Object | None, node: NodeFacts) -> bool:
-        """Whether a claim has got a volume that the node reaches: the `chosen` one, or any other.
+        """Whether a claim is bound to a volume that the node reaches: the `chosen` one, or any
+        other.
 
-        Raises VolumesNotBoundError if it never will: a provisioner that cannot make the volume
-        there takes the selected node off the claim.
+        Raises VolumesNotBoundError if it never will be. A provisioner that cannot create the volume
+        for that node removes the selected node from the claim.
         """
         name, found = meta.name(claim), self._claims.get(meta.key(claim))
         if found is None or meta.uid(found) != meta.uid(claim):
@@ -163,7 +169,9 @@ class VolumeBinder:
         return False
 
     def _reaches(self, node: NodeFacts, name: str) -> bool:
-        """False while the volume is not known. Raises VolumesNotBoundError if it lies elsewhere."""
+        """Whether the volume is in the cache yet. Raises VolumesNotBoundError if the node cannot
+        reach it.
+        """
         volume = self._volumes.get(name)
         if volume is not None and not volumes.is_reachable(volume, node.name, node.labels):
             text = f'pv "{name}" node affinity doesn\'t match node "{node.name}"'

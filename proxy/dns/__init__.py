@@ -1,8 +1,7 @@
-"""Cluster DNS on each node: the cluster's zone as the Kubernetes DNS specification has it.
+"""Cluster DNS on each node, which serves the cluster's zone per the Kubernetes DNS specification.
 
-What is not of that zone is asked upstream.
-
-`names`, `records` and `answers` decide and touch no socket; `wire` turns messages into bytes and
-back; `upstream` and `dns_server` do. Who is ready and which address a Service has is not its
-business: Services and EndpointSlices say that.
+Queries outside that zone are forwarded upstream. `names`, `records` and `answers` make the
+decisions and touch no socket, `wire` encodes and decodes messages, and `upstream` and `dns_server`
+do the I/O. Readiness and Service addresses come from Services and EndpointSlices, and are not
+decided here.
 """

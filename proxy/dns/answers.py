@@ -1,4 +1,4 @@
-"""What the cluster's zone answers to a question. Pure."""
+"""Computes the answer to a DNS question from the cluster's zone. Pure."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -8,10 +8,10 @@ from podling.proxy.dns import names
 from podling.proxy.dns.records import Host, ServiceRecords, Zone
 
 VERSION = "1.1.0"
-"""Of the Kubernetes DNS specification."""
+"""The version of the Kubernetes DNS specification that is implemented."""
 WEIGHT_TOTAL = 100
 ALIASES_MAX = 8
-"""Of Services that stand for one another, how many are followed: they may go round in circles."""
+"""Most ExternalName aliases to follow in a chain, because they may form a loop."""
 
 _OfService = names.ServiceName | names.EndpointName | names.PortName
 
@@ -27,12 +27,12 @@ class Record(NamedTuple):
 @dataclass(frozen=True, slots=True)
 class Answer:
     exists: bool
-    """False: NXDOMAIN. True without records: the name exists, with nothing of that type."""
+    """False for NXDOMAIN. True without records means that the name has no record of that type."""
     records: tuple[Record, ...] = ()
     additional: tuple[Record, ...] = ()
     """Addresses of the targets of SRV records."""
     alias: str = ""
-    """A name outside of the zone to which the records lead: what it holds belongs to the answer."""
+    """A CNAME target outside the zone, whose records must be fetched and added to the answer."""
 
 
 NXDOMAIN = Answer(exists=False)
@@ -42,9 +42,10 @@ NODATA = Answer(exists=True)
 def answer(
     name: str, type_: str, zone: Zone, domain: str, aliases: int = ALIASES_MAX
 ) -> Answer | None:
-    """The answer to (`name`, `type_`); None where upstream is to be asked.
+    """Return the answer to (`name`, `type_`), or None if the query must be forwarded upstream.
 
-    `domain` is the cluster's domain, `cluster.local`; `type_` such as `A`.
+    `domain` is the cluster's domain, such as `cluster.local`, and `type_` is a record type such as
+    `A`.
     """
     match names.parse(name, domain):
         case names.Foreign():
@@ -76,7 +77,9 @@ def _typed(name: str, asked: str, has: str, data: list[str]) -> Answer:
 def _alias(
     name: str, type_: str, target: str, zone: Zone, domain: str, aliases: int
 ) -> Answer | None:
-    """The alias and what its target holds: C libraries do not ask again (RFC 1034, 4.3.2)."""
+    """Return a CNAME and its target's records, since C libraries do not ask again (RFC 1034,
+    4.3.2).
+    """
     alias = Record(name, "CNAME", target)
     if type_ in ("CNAME", "ANY") or not aliases:
         return Answer(True, (alias,))
@@ -87,7 +90,9 @@ def _alias(
 
 
 def _hosts(asked: _OfService, found: ServiceRecords) -> Sequence[Host]:
-    """Those that the name stands for, each with the ports that it does."""
+    """Return the hosts that a Service, endpoint or port name refers to, each with the matching
+    ports.
+    """
     if isinstance(asked, names.EndpointName):
         return [host for host in found.endpoints if host.hostname == asked.endpoint]
     hosts = found.cluster_ips or found.endpoints
@@ -104,7 +109,9 @@ def _hosts(asked: _OfService, found: ServiceRecords) -> Sequence[Host]:
 def _service(
     name: str, type_: str, asked: _OfService, hosts: Sequence[Host], domain: str
 ) -> Answer:
-    """Every name has SRV records, as with CoreDNS; that of a port has no address."""
+    """Answer for a Service's name. As in CoreDNS, every name has SRV records; a port's has no
+    address.
+    """
     if not hosts:
         return NXDOMAIN
     of_port = isinstance(asked, names.PortName)

@@ -1,8 +1,8 @@
-"""The sockets of cluster DNS, and its wiring to the API.
+"""The cluster DNS server: its sockets, and its connection to the API.
 
-Answers of the cluster's zone are kept as bytes, by everything of the query but its id, until the
-zone changes: pods ask the same few questions over and over. The addresses of a name take
-turns to come first, as most clients connect to that one.
+Pods ask the same few questions over and over, so encoded answers are cached, keyed by the whole
+query except its ID, until the zone changes. The addresses of a name rotate, because most clients
+connect to the first one.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 CACHE_BYTES = 4 << 20
 STREAMS_MAX = 256
-"""TCP connections; the oldest makes room for a new one."""
+"""Most open TCP connections. The oldest is closed to make room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
 
 
@@ -37,7 +37,9 @@ class DnsConfig:
 
 
 class DnsServer:
-    """Component: answers for the cluster's zone over UDP and TCP, and forwards the rest."""
+    """The component that answers for the cluster's zone over UDP and TCP, and forwards other
+    queries.
+    """
 
     name = "dns"
 
@@ -63,7 +65,9 @@ class DnsServer:
         self._streams: dict[asyncio.StreamWriter, None] = {}
 
     async def start(self) -> None:
-        """Bind; raises OSError. Until the Services are known, queries of the zone are refused."""
+        """Bind the sockets, or raise OSError. Queries in the zone are refused until the Services
+        are known.
+        """
         loop = asyncio.get_running_loop()
         address = (self._config.address, self._config.port)
         self._udp, _ = await loop.create_datagram_endpoint(
@@ -83,7 +87,8 @@ class DnsServer:
         await self._tasks.close()
 
     def respond(self, data: bytes, *, stream: bool) -> bytes | None:
-        """The answer that can be given at once; None if upstream has to be asked.
+        """Return the answer if it is known locally, or None if the query must be forwarded
+        upstream.
 
         Raises NotAQuery.
         """
@@ -107,7 +112,7 @@ class DnsServer:
         return encoded
 
     def forward(self, data: bytes, transport: asyncio.DatagramTransport, client: object) -> None:
-        """Ask upstream and send what comes to `client`."""
+        """Forward a query upstream in the background, and send the answer to `client`."""
 
         async def ask() -> None:
             answered = await self._ask_upstream(data, stream=False)
@@ -133,7 +138,7 @@ class DnsServer:
         return wire.encode(query, found, self._config.domain, size_max)
 
     def _current_zone(self) -> records.Zone | None:
-        """The zone, rebuilt after a change; None while the Services are not known yet."""
+        """Return the zone, rebuilding it after a change; None until the Services are known."""
         synced = self._services.synced and self._slices.synced
         if self._zone is None and synced:
             self._zone = records.build(self._read_services.current(), self._read_slices.current())
@@ -144,7 +149,9 @@ class DnsServer:
         self._cache, self._cache_bytes = {}, 0
 
     async def _ask_upstream(self, data: bytes, *, stream: bool) -> bytes:
-        """All of the answer, or the rest of it where an alias leads out of the zone."""
+        """Get the answer from upstream: all of it, or the rest of it if a CNAME leads out of the
+        zone.
+        """
         query = wire.decode(data)
         if isinstance(query, bytes):
             return query
@@ -163,7 +170,9 @@ class DnsServer:
     async def _serve_stream(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        """Queries over TCP, each behind its length (RFC 1035, section 4.2.2)."""
+        """Serve one TCP connection, whose messages have a length prefix (RFC 1035, section
+        4.2.2).
+        """
         if len(self._streams) >= STREAMS_MAX:
             oldest = next(iter(self._streams))
             del self._streams[oldest]

@@ -1,6 +1,6 @@
-"""What a query name asks for. Pure.
+"""Parses a DNS query name into the Service, endpoint, port or pod that it refers to. Pure.
 
-Grammar, after the Kubernetes DNS-based service discovery specification 1.1.0, in zone Z:
+The grammar, from the Kubernetes DNS-based service discovery specification 1.1.0, in zone Z:
 
     SERVICE.NAMESPACE.svc.Z                    a Service: cluster IP, or endpoints if headless
     ENDPOINT.SERVICE.NAMESPACE.svc.Z           one endpoint of a Service, by its hostname
@@ -9,10 +9,10 @@ Grammar, after the Kubernetes DNS-based service discovery specification 1.1.0, i
     dns-version.Z                              the version of the specification, as TXT
     D.C.B.A.in-addr.arpa                       the name of the Service or endpoint at A.B.C.D
 
-Beyond it, as with CoreDNS: endpoints have names also where their Service is not headless, and the
-first two forms have SRV records of all their ports.
+As in CoreDNS, and beyond the specification, endpoints have names even if their Service is not
+headless, and the first two forms have SRV records for all their ports.
 
-Names are compared without regard to case (RFC 1035, section 2.3.3).
+Names are case-insensitive (RFC 1035, section 2.3.3).
 """
 
 import ipaddress
@@ -64,17 +64,17 @@ class Parent:
     """A name in the zone with no record of its own, but with names below it: svc.Z, the zone."""
 
     namespace: str = ""
-    """Set where the names below are those of one namespace."""
+    """The namespace, if the names below this one all belong to a single namespace."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unknown:
-    """In the zone, and nothing that the specification knows: NXDOMAIN."""
+    """A name in the zone that matches no form of the specification, which gives NXDOMAIN."""
 
 
 @dataclass(frozen=True, slots=True)
 class Foreign:
-    """Outside of the zone: for the upstream servers."""
+    """A name outside the zone, which is forwarded to the upstream servers."""
 
 
 Request = (
@@ -91,7 +91,9 @@ Request = (
 
 
 def parse(name: str, zone: str) -> Request:
-    """Read a query name, with or without its final dot; `zone` like `cluster.local`."""
+    """Parse a query name, with or without its final dot. `zone` is a domain such as
+    `cluster.local`.
+    """
     labels = tuple(name.lower().rstrip(".").split("."))
     suffix = tuple(zone.split("."))
     if labels[-len(REVERSE) :] == REVERSE:

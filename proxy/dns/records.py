@@ -1,7 +1,7 @@
-"""Services and EndpointSlices -> what the cluster's zone holds. Pure.
+"""Builds the cluster's DNS zone from Services and EndpointSlices. Pure.
 
-Each object is read by itself (`read_service`, `read_slice`), so that one that cannot be read is
-missing from the zone and nothing else is.
+Each object is parsed on its own (`read_service`, `read_slice`), so a malformed one is left out of
+the zone without affecting the others.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,9 +16,9 @@ SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 
 class Port(NamedTuple):
     name: str
-    """May be empty."""
+    """The port's name, which may be empty."""
     protocol: str
-    """Lower case, as in `_tcp`."""
+    """The protocol in lower case, as in `_tcp`."""
     number: int
 
 
@@ -33,44 +33,44 @@ class Host(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ServiceRecords:
-    """What one Service puts into the zone."""
+    """The DNS records of one Service."""
 
     cluster_ips: tuple[Host, ...] = ()
-    """Empty for a headless Service."""
+    """The Service's cluster IPs; empty for a headless Service."""
     endpoints: tuple[Host, ...] = ()
-    """Those that are ready, or all where the Service publishes them so."""
+    """The ready endpoints, or all of them if the Service publishes not-ready addresses."""
     external_name: str = ""
-    """Of an ExternalName Service: the name that it stands for."""
+    """The CNAME target of an ExternalName Service."""
 
 
 @dataclass(frozen=True, slots=True)
 class Zone:
-    """Everything that the zone holds."""
+    """All records of the cluster's DNS zone."""
 
     services: Mapping[tuple[str, str], ServiceRecords] = field(default_factory=dict)
-    """By namespace and name."""
+    """The records of each Service, by (namespace, name)."""
     reverse: Mapping[str, str] = field(default_factory=dict)
-    """Address -> name in the zone, without the zone itself: `web.default.svc`."""
+    """Maps an address to its name, without the zone suffix: `web.default.svc`."""
     namespaces: frozenset[str] = frozenset()
-    """Those with any Service, whose own names exist although they hold nothing."""
+    """The namespaces that have a Service. Their own DNS names exist but have no records."""
 
 
 class ServiceFacts(NamedTuple):
-    """What one Service says."""
+    """The DNS-relevant fields of one Service."""
 
     key: tuple[str, str]
-    """Namespace and name."""
+    """The Service's namespace and name."""
     records: ServiceRecords
-    """Without endpoints."""
+    """The Service's records, without its endpoints."""
     everybody: bool
-    """Endpoints that are not ready are published too."""
+    """Whether endpoints that are not ready are published too."""
 
 
 class SliceFacts(NamedTuple):
-    """What one EndpointSlice says."""
+    """The DNS-relevant fields of one EndpointSlice."""
 
     service: tuple[str, str]
-    """Namespace and name."""
+    """The namespace and name of the slice's Service."""
     ready: frozenset[Host]
     unready: frozenset[Host]
 
@@ -103,7 +103,7 @@ def read_slice(endpoint_slice: Object) -> SliceFacts:
 
 
 def build(services: Iterable[ServiceFacts], slices: Iterable[SliceFacts]) -> Zone:
-    """The zone for what these Services and EndpointSlices say."""
+    """Build the zone from these Services and EndpointSlices."""
     slices_of: dict[tuple[str, str], list[SliceFacts]] = {}
     for endpoint_slice in slices:
         slices_of.setdefault(endpoint_slice.service, []).append(endpoint_slice)
@@ -124,7 +124,9 @@ def _published(service: ServiceFacts, slices: Sequence[SliceFacts]) -> tuple[Hos
 
 
 def _reverse(records: Mapping[tuple[str, str], ServiceRecords]) -> dict[str, str]:
-    """Of the names of a pod, that with its hostname counts: peers know it by that one."""
+    """Build the reverse records. A pod's name with its hostname wins, since peers know it by that
+    one.
+    """
     dashed: dict[str, str] = {}
     named: dict[str, str] = {}
     services: dict[str, str] = {}
@@ -144,7 +146,7 @@ def _dashed(address: str) -> str:
 
 
 def _ports(holder: Object) -> tuple[Port, ...]:
-    """Of a Service's spec, or of a slice."""
+    """Return the ports of a Service's spec or of an EndpointSlice."""
     return tuple(
         Port(port.get("name") or "", (port.get("protocol") or "TCP").lower(), port["port"])
         for port in holder.get("ports") or ()

@@ -1,4 +1,4 @@
-"""Asks other DNS servers what is not of the cluster's zone: bytes in, bytes out."""
+"""Forwards queries outside the cluster's zone to upstream DNS servers, as raw bytes."""
 
 import asyncio
 import contextlib
@@ -12,7 +12,7 @@ from typing import cast
 log = logging.getLogger(__name__)
 
 ASK_SECONDS = 2.0
-"""How long one server may take before the next is asked."""
+"""Seconds to wait for one server before trying the next."""
 IN_FLIGHT_MAX = 1000
 REREAD_SECONDS = 1.0
 PORT = 53
@@ -21,7 +21,7 @@ TRUNCATED = 0x0200
 
 
 class UpstreamError(Exception):
-    """No server gave an answer."""
+    """No upstream DNS server answered."""
 
 
 def servers_of(resolver_file: Path) -> tuple[str, ...]:
@@ -44,7 +44,9 @@ def _is_address(text: str) -> bool:
 
 
 class Upstream:
-    """Forwards queries over UDP, one server after the other; one that has failed comes last."""
+    """Forwards queries over UDP to one server after another. A server that has failed is tried
+    last.
+    """
 
     def __init__(self, servers: Sequence[str], port: int = PORT) -> None:
         self._servers = servers
@@ -52,7 +54,9 @@ class Upstream:
         self._places = asyncio.Semaphore(IN_FLIGHT_MAX)
 
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
-        """The first answer; with `whole`, over TCP if it was truncated. Raises UpstreamError."""
+        """Return the first answer. With `whole`, retry a truncated one over TCP. Raises
+        UpstreamError.
+        """
         if self._places.locked():
             raise UpstreamError("too many queries in flight")
         async with self._places:
@@ -65,7 +69,7 @@ class Upstream:
                         return answer
                 except (OSError, EOFError):
                     self._servers = sorted(self._servers, key=server.__eq__)
-        raise UpstreamError(f"none of {', '.join(self._servers) or 'no servers'} answers")
+        raise UpstreamError(f"no name server answers: {', '.join(self._servers) or '(none)'}")
 
     async def _ask_over_tcp(self, server: str, query: bytes) -> bytes:
         reader, writer = await asyncio.open_connection(server, self._port)
@@ -85,7 +89,7 @@ class Upstream:
 
 
 class MachineUpstream(Upstream):
-    """Follows the name servers of a resolv.conf(5), which change with the machine's network."""
+    """Forwards to the name servers in a resolv.conf(5), which it rereads as the network changes."""
 
     def __init__(self, resolver_file: Path, port: int = PORT) -> None:
         super().__init__((), port)
@@ -104,7 +108,7 @@ class MachineUpstream(Upstream):
 
 
 class _OneAnswer(asyncio.DatagramProtocol):
-    """Sends one query and takes the answer with its id."""
+    """Sends one query over UDP and accepts the answer with the matching ID."""
 
     def __init__(self, query: bytes, answer: "asyncio.Future[bytes]") -> None:
         self._query = query

@@ -1,4 +1,4 @@
-"""DNS messages as bytes (RFC 1035), by way of dnspython. Pure."""
+"""Encodes and decodes DNS messages (RFC 1035), using dnspython. Pure."""
 
 import re
 import struct
@@ -16,39 +16,39 @@ import dns.rrset
 from podling.proxy.dns.answers import Answer, Record
 
 TTL = 5
-"""Seconds, as CoreDNS has it: long enough to help, short enough to follow a rollout."""
+"""Record TTL in seconds, as in CoreDNS: long enough to help, short enough to follow a rollout."""
 HEADER = 12
 """Bytes of a message's header."""
 UDP_MAX = 512
-"""Bytes of a UDP answer to a client that does not offer more (RFC 1035, 2.3.4)."""
+"""Largest UDP answer, in bytes, for a client that does not offer more (RFC 1035, 2.3.4)."""
 STREAM_MAX = 65535
 QUERY_MAX = 1232
-"""Bytes. A longer query has no use but to cost time to parse, and memory as a key of the cache."""
+"""Longest query accepted, in bytes. A longer one would only cost parsing time and cache memory."""
 EDNS_MAX = 4096
-"""Bytes of a UDP answer, whatever the client offers: its address may be forged."""
+"""Largest UDP answer in bytes, whatever the client offers, because its address may be forged."""
 _ADDRESS_BYTES = 16
 _ADDRESSES = re.compile(
     rb"(?:[\xc0-\xff].%s.{4}){2,}" % re.escape(struct.pack("!HHIH", 1, 1, TTL, 4)), re.DOTALL
 )
-"""A records in a row, as `encode` writes them: a pointer to the name, four fields, the address."""
+"""Matches consecutive A records as `encode` writes them: name pointer, four fields, address."""
 
 
 @dataclass(frozen=True, slots=True)
 class Query:
-    """A message with one question."""
+    """A DNS query with one question."""
 
     message: dns.message.Message
     name: str
-    """In lower case, with its final dot."""
+    """The queried name in lower case, with its final dot."""
     type: str
 
 
 class NotAQuery(Exception):
-    """Nothing that could be answered, not even by an error: to be dropped."""
+    """The data is not a DNS query and must be dropped, without even an error response."""
 
 
 def decode(data: bytes) -> Query | bytes:
-    """The query in `data`, or the error message to answer at once; raises NotAQuery."""
+    """Parse a query, or return the error response to send for it. Raises NotAQuery."""
     if len(data) < HEADER or data[2] & 0x80:  # an answer: never answered, lest two servers loop
         raise NotAQuery
     if (data[2] >> 3) & 0x0F != dns.opcode.QUERY:
@@ -67,20 +67,24 @@ def decode(data: bytes) -> Query | bytes:
 
 
 def refusal(query: bytes, code: dns.rcode.Rcode) -> bytes:
-    """A bare error: the query's id, opcode and recursion-desired bit, and `code`."""
+    """Return a header-only error response with the query's ID, opcode and RD bit, and `code`."""
     flags = 0x8000 | (int.from_bytes(query[2:4]) & 0x7900) | int(code)
     return query[:2] + flags.to_bytes(2) + bytes(8)
 
 
 def failure(query: Query) -> bytes:
-    """SERVFAIL, with the question: resolvers ignore an answer without it, and wait."""
+    """Return a SERVFAIL response. It includes the question, or resolvers would ignore it and
+    wait.
+    """
     response = dns.message.make_response(query.message, recursion_available=True)
     response.set_rcode(dns.rcode.SERVFAIL)
     return response.to_wire()
 
 
 def encode(query: Query, answer: Answer, domain: str, size_max: int) -> bytes:
-    """The answer as bytes; as many records as fit into `size_max`, marked if that is not all."""
+    """Encode an answer with as many records as fit in `size_max`, marked as truncated if not all
+    do.
+    """
     response = dns.message.make_response(query.message, recursion_available=True)
     response.flags |= dns.flags.AA
     if not answer.exists:
@@ -97,7 +101,7 @@ def encode(query: Query, answer: Answer, domain: str, size_max: int) -> bytes:
 
 
 def rotated(encoded: bytes) -> bytes:
-    """An answer of `encode` with its first address moved behind the others."""
+    """Return an encoded answer with its first address moved behind the others."""
     found = _ADDRESSES.search(encoded)
     if found is None:
         return encoded
@@ -107,13 +111,13 @@ def rotated(encoded: bytes) -> bytes:
 
 
 def question(query: Query, name: str) -> bytes:
-    """The same question about another name, for another server."""
+    """Return an encoded query with the same ID and type but another name, to send upstream."""
     message = dns.message.make_query(name, query.type, id=query.message.id)
     return message.to_wire()
 
 
 def continued(answer: Answer, response: bytes) -> Answer:
-    """`answer` with what another server said of the name to which it leads.
+    """Return `answer` extended with the upstream server's records for its CNAME target.
 
     Raises dns.exception.DNSException.
     """
@@ -128,7 +132,7 @@ def continued(answer: Answer, response: bytes) -> Answer:
 
 
 def udp_size(query: Query) -> int:
-    """How large a UDP answer this client takes."""
+    """Return the largest UDP answer, in bytes, that this client accepts."""
     return max(UDP_MAX, min(query.message.payload, EDNS_MAX))
 
 

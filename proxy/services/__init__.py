@@ -1,6 +1,6 @@
-"""The service proxy: listens on cluster IPs, node ports and external addresses, and balances.
+"""The service proxy, which balances traffic to cluster IPs, node ports and external addresses.
 
-`routing_table` and `balancer` decide and touch no socket; `listeners` makes the open sockets equal
-the table, and `podling.aiokit.relay` carries the bytes; `service_proxy` wires them to the API.
-Names are not its business (`podling.proxy.dns`), nor is who is ready (EndpointSlices say that).
+`routing_table` and `balancer` make the decisions and touch no socket. `listeners` opens and closes
+sockets to match the table, `podling.aiokit.relay` carries the bytes, and `service_proxy` connects
+them to the API. Names are handled by `podling.proxy.dns`, and readiness comes from EndpointSlices.
 """

@@ -24,14 +24,16 @@ from podling.proxy.services.routing_table import Service, Slices
 EXCLUDING_LABELS = ("node.kubernetes.io/exclude-from-external-load-balancers", "podling.io/hollow")
 SETTLE_SECONDS = 0.05
 RETRY_SECONDS = 2.0
-"""After this time an address that could not be taken is tried again."""
+"""Seconds before retrying an address that could not be added."""
 
 
 class VirtualAddresses(Protocol):
-    """Addresses that this machine has only while it is its turn."""
+    """Adds and removes the load balancer addresses that this machine holds while it announces
+    them.
+    """
 
     def add(self, address: str) -> None:
-        """Raises OSError."""
+        """Add an address to this machine. Raises OSError."""
 
     def remove(self, address: str) -> None: ...
 
@@ -41,7 +43,9 @@ class VirtualAddresses(Protocol):
 def announced(
     node: str, nodes: Collection[str], services: Iterable[Service], slices: Slices
 ) -> dict[str, str]:
-    """The addresses that fall to `node` among the Ready `nodes`, each with its Service's key."""
+    """Return the addresses that `node` must announce among the Ready `nodes`, with their Services'
+    keys.
+    """
     found = {}
     for service in services:
         for address in service.load_balancer_ips:
@@ -62,7 +66,9 @@ def _is_candidate(node: Object) -> bool:
 
 
 class Announcer:
-    """Component: gives this machine the addresses of `pool` that fall to its node."""
+    """The component that adds to this machine the addresses of `pool` that its node must
+    announce.
+    """
 
     name = "load-balancer-announcer"
 
@@ -84,7 +90,9 @@ class Announcer:
         self._events = events
         self._held: dict[str, str] = {}
         self._failed: set[str] = set()
-        """Of those that are held; `add` may have done a part, so they are removed as well."""
+        """The held addresses whose `add` failed. They are removed too, as it may have partly
+        succeeded.
+        """
         self._tasks = TaskSet(self.name, on_death)
 
     async def start(self) -> None:

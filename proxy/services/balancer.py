@@ -1,7 +1,7 @@
-"""Which endpoint takes the next connection. Pure; `now` is seconds of the event loop's clock.
+"""Chooses the endpoint for the next connection. Pure; `now` is the event loop's time in seconds.
 
-Round robin, so that equal connections spread evenly and a test can say what comes next. The answer
-is an order in which to try, because an endpoint may be gone before the news of it arrives.
+It uses round robin, so that similar connections spread evenly and tests can predict the choice. The
+result is an order in which to try endpoints, because one may be gone before the proxy learns of it.
 """
 
 import hashlib
@@ -12,19 +12,21 @@ from dataclasses import dataclass, field
 from podling.proxy.services.routing_table import Endpoint, Route
 
 _ENTRY = struct.Struct("=QQd")
-"""Hash of Service port and client, hash of its endpoint, time of its last connection."""
+"""One affinity entry: hash of Service port and client, hash of the endpoint, time of last
+connection.
+"""
 _BUCKET_BYTES = 8 * _ENTRY.size
 AFFINITY_BYTES = 8192 * _BUCKET_BYTES
-"""Room for 65,536 clients; in a full bucket the longest silent one is forgotten."""
+"""Size of the affinity table, for 65,536 clients. A full bucket drops its longest idle client."""
 AVOID_SECONDS = 30.0
-"""An endpoint that timed out is the last choice for this long; then one connection tries it."""
+"""Seconds for which an endpoint that timed out is the last choice; then one connection tries it."""
 
 
 class Affinities:
-    """The endpoint of each client of Services with session affinity: a hash table in `memory`.
+    """The session affinity table, a hash table in `memory` that maps each client to its endpoint.
 
     The proxies of one machine accept from the same sockets, so they map the same memory. They need
-    no lock: an entry that is half written names no endpoint, and counts as missing.
+    no lock: a half-written entry matches no endpoint, and counts as missing.
     """
 
     def __init__(self, memory: memoryview) -> None:
@@ -42,7 +44,7 @@ class Affinities:
         self._memory[at : at + _ENTRY.size] = _ENTRY.pack(key, _digest(endpoint), now)
 
     def _locate(self, route: Route, client: str) -> tuple[int, int]:
-        """The client's key, and the offset of its entry or of the one to replace."""
+        """Return the client's key, and the offset of its entry or of the entry to replace."""
         name = f"{route.service} {route.port} {client}".encode()
         key = int.from_bytes(hashlib.blake2b(name, digest_size=8).digest())
         start = key % (len(self._memory) // _BUCKET_BYTES) * _BUCKET_BYTES
@@ -57,17 +59,21 @@ def _digest(endpoint: tuple[str, int]) -> int:
 
 @dataclass(slots=True)
 class Balancer:
-    """The state of one frontend: a relay's `Destinations`."""
+    """Balances the connections of one frontend over its endpoints. Implements a relay's
+    `Destinations`.
+    """
 
     route: Route
-    """May be replaced; clients keep their endpoint as long as it is there."""
+    """The current route, which may be replaced. Clients keep their endpoint as long as it is
+    listed.
+    """
     affinities: Affinities
     _next: int = 0
     _avoided: dict[tuple[str, int], float] = field(default_factory=dict)
     """Endpoints that timed out, each with the time until which it is the last choice."""
 
     def order(self, client: str, now: float) -> tuple[Endpoint, ...]:
-        """The endpoints to try for a connection from `client`, best first; maybe none."""
+        """Return the endpoints to try for a connection from `client`, best first; may be empty."""
         route = self.route.for_client(client)
         candidates = route.endpoints
         if not candidates or not self.route.admits(client):
@@ -97,7 +103,7 @@ class Balancer:
         self._remember(client, endpoint, now)
 
     def _remember(self, client: str, endpoint: tuple[str, int], now: float) -> None:
-        """Remember where the connection went, if the Service asks for that."""
+        """Remember the client's endpoint if the Service has session affinity."""
         if self.route.affinity_seconds:
             self.affinities.remember(self.route, client, endpoint, now)
 

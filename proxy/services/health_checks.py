@@ -1,4 +1,4 @@
-"""`healthCheckNodePort`: tells an outside load balancer whether this node has endpoints."""
+"""Serves `healthCheckNodePort`, which tells external load balancers if this node has endpoints."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -14,7 +14,7 @@ BACKLOG = 128
 
 
 class HealthChecks:
-    """An HTTP server for each port; status and body are kube-proxy's."""
+    """Runs an HTTP server on each health check port, with kube-proxy's status codes and body."""
 
     def __init__(self, address: str, on_problem: OnProblem) -> None:
         self._address = address
@@ -24,7 +24,7 @@ class HealthChecks:
         self._anonymous = AnonymousPeers()
 
     async def apply(self, checks: Mapping[int, HealthCheck]) -> bool:
-        """Serve these ports and no others. False if one could not be opened."""
+        """Serve exactly these ports. Return False if one could not be opened."""
         before, self._checks = self._checks, checks
         for port in self._servers.keys() - checks.keys():
             await self._servers.pop(port).close()

@@ -1,8 +1,8 @@
-"""Makes the open sockets equal the routing table.
+"""Opens and closes listening sockets to match the routing table.
 
-A frontend without endpoints has no socket, so its clients are refused, as kube-proxy rejects them:
-`until nc -z db 5432` waits for the database, not for the proxy. Where only those outside the
-cluster have no endpoints, their packets are dropped, so that a load balancer's check fails.
+A frontend without endpoints has no socket, so its clients are refused, as with kube-proxy: `until
+nc -z db 5432` waits for the database, not for the proxy. If only clients outside the cluster have
+no endpoints, their packets are dropped, so that a load balancer's check fails.
 """
 
 import contextlib
@@ -21,19 +21,23 @@ from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, T
 
 
 class ProxySockets(Protocol):
-    """What a proxy gets from its machine, and may share with the proxies of other nodes there."""
+    """The sockets and affinity table that a proxy uses, possibly shared with other nodes on its
+    machine.
+    """
 
     affinities: Affinities
     ports: PortMap
 
     async def listen(self, frontend: Frontend) -> socket.socket:
-        """A listening socket, non-blocking; raises OSError."""
+        """Return a non-blocking listening socket for the frontend. Raises OSError."""
 
     async def release(self, frontend: Frontend) -> None:
-        """This proxy has closed that socket."""
+        """Report that this proxy has closed its socket for the frontend."""
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
-        """A socket from which `endpoint` sees the address `client`; None if there can be none."""
+        """Return a socket whose connections `endpoint` sees as coming from `client`; None if
+        impossible.
+        """
 
 
 class OwnSockets:
@@ -47,7 +51,7 @@ class OwnSockets:
         return addresses.listen(*frontend)
 
     async def release(self, frontend: Frontend) -> None:
-        """Closing the socket was all there is to do."""
+        """Do nothing, because the socket was not shared."""
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         return addresses.local_source_socket(kind, client, endpoint)
@@ -71,7 +75,7 @@ class _Listener:
 
 
 class Listeners:
-    """The open sockets of one proxy."""
+    """The listening sockets of one proxy."""
 
     def __init__(self, sockets: ProxySockets, on_problem: OnProblem) -> None:
         self._sockets = sockets
@@ -81,7 +85,11 @@ class Listeners:
         self._relays = Relays("service-proxy")
 
     async def apply(self, table: Table) -> bool:
-        """Open, close and re-route. False if a socket could not be opened: apply again later."""
+        """Open, close and reroute listeners to match the table. If it returns False, apply again
+        later.
+
+        False means that a socket could not be opened.
+        """
         wanted = {frontend: route for frontend, route in table.items() if route.endpoints}
         self._reported = {problem for problem in self._reported if problem[0] in table}
         for frontend, route in table.items():
@@ -99,7 +107,7 @@ class Listeners:
         return len(self._open) == len(wanted)
 
     async def close(self) -> None:
-        """Close everything: listeners first, then the connections that are under way."""
+        """Close the listeners, and then all open connections."""
         while self._open:
             self._open.popitem()[1].serving.close()
         await self._relays.close()

@@ -1,14 +1,14 @@
-"""Services and EndpointSlices -> what to listen on, and where to send what comes in. Pure.
+"""Builds the proxy's routing table of frontends and endpoints from Services and EndpointSlices.
 
-Worked example: a Service `web` at 127.23.0.9 with port 80 named `http`, and one slice that says
-that port `http` is 8080 at 127.23.65.2 (ready) and 127.23.66.2 (terminating, but serving):
+For example, take a Service `web` at 127.23.0.9 with port 80 named `http`, and one slice in which
+port `http` is 8080 at 127.23.65.2 (ready) and 127.23.66.2 (terminating, but serving):
 
     {Frontend("127.23.0.9", 80): Route(service="default/web", port="http",
                                        ready=(Endpoint("127.23.65.2", 8080),),
                                        draining=(Endpoint("127.23.66.2", 8080),))}
 
-Each object is read by itself (`read_service`, `read_slice`), so that one that cannot be read is
-missing from the table and nothing else is.
+This module is pure. Each object is parsed on its own (`read_service`, `read_slice`), so a malformed
+one is left out of the table without affecting the others.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -20,10 +20,10 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
-"""Of a Service that another proxy serves."""
+"""The label of a Service that another proxy serves."""
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
-"""Of an EndpointSlice that is for DNS alone."""
+"""The label of an EndpointSlice that is used only for DNS."""
 DNS_SERVICE = "kube-system/kube-dns"
 DNS_PORT = 53
 AFFINITY_SECONDS = 10800
@@ -34,23 +34,25 @@ ANYWHERE = (IPv4Network("0.0.0.0/0"), IPv6Network("::/0"))
 
 
 class ProxyNode(NamedTuple):
-    """The node of a proxy."""
+    """The node that a proxy runs on, and the addresses reserved there."""
 
     name: str
     address: str
-    """Where its node ports are."""
+    """The address on which the node's node ports listen."""
     own_machine: bool = False
-    """False: the nodes are on one machine, and any proxy may accept any node's connections."""
+    """Whether the node has its own machine. If not, any proxy may accept any node's connections."""
     reserved_ports: tuple[int, ...] = ()
-    """At `address`, for Podling's own servers."""
+    """The ports at `address` that Podling's own servers use."""
     reserved_networks: tuple[Network, ...] = ()
-    """Of pods, cluster IPs, DNS and the machine's link to pods; clients there are inside."""
+    """The networks of pods, cluster IPs, DNS and the machine's link to pods. Their clients are
+    internal.
+    """
     dns: tuple[str, int] | None = None
     """The node's DNS server, which serves DNS_SERVICE while no pod does."""
 
 
 class Frontend(NamedTuple):
-    """Where clients connect."""
+    """An address, port and protocol on which the proxy accepts clients."""
 
     address: str
     port: int
@@ -61,7 +63,7 @@ class Frontend(NamedTuple):
 
 
 class Endpoint(NamedTuple):
-    """Where a pod listens."""
+    """The address and port on which a pod listens."""
 
     address: str
     port: int
@@ -69,7 +71,7 @@ class Endpoint(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """Where the connections to one frontend go."""
+    """The endpoints and traffic policy for the connections to one frontend."""
 
     service: str
     """Key of the Service, for logs and events."""
@@ -77,19 +79,23 @@ class Route:
     """Name of the Service's port; empty where it has only one."""
     ready: tuple[Endpoint, ...]
     draining: tuple[Endpoint, ...]
-    """Terminating but still serving: used only where none is ready (KEP-1669)."""
+    """Endpoints that are terminating but still serving; used only if none is ready (KEP-1669)."""
     affinity_seconds: int = 0
-    """How long a client address stays with its endpoint; 0: no session affinity."""
+    """Seconds for which a client address stays with its endpoint; 0 turns session affinity off."""
     local: bool = False
-    """externalTrafficPolicy Local: the endpoints see the client's address."""
+    """Whether externalTrafficPolicy is Local, so that the endpoints see the client's address."""
     source_ranges: tuple[Network, ...] = ()
-    """loadBalancerSourceRanges: the clients that are served; none: all."""
+    """The client networks that `loadBalancerSourceRanges` allows; empty allows all."""
     by_client: "tuple[tuple[Network, Route], ...]" = ()
-    """Where a traffic policy gives some clients fewer of the endpoints; the first match counts."""
+    """Narrower routes for certain client networks, under a traffic policy. The first match wins."""
     chosen_by: Literal["", "spec", "status"] = ""
-    """The frontend is an external IP (spec) or a load balancer's (status); empty: allocated."""
+    """The source of the address: `spec` for an external IP, `status` for a load balancer, else
+    allocated.
+    """
     problem: str = ""
-    """Why the frontend or some of its endpoints are not served."""
+    """The reason why the frontend or some of its endpoints are not served; empty if they all
+    are.
+    """
 
     def for_client(self, client: str) -> "Route":
         if not self.by_client:
@@ -99,7 +105,9 @@ class Route:
 
     @property
     def only_for(self) -> tuple[Network, ...]:
-        """The clients that have endpoints, if all others have none; else empty."""
+        """The client networks that have endpoints, if all other clients have none; otherwise
+        empty.
+        """
         if any(own in ANYWHERE and not route.endpoints for own, route in self.by_client):
             return tuple(own for own, route in self.by_client if route.endpoints)
         return ()
@@ -110,7 +118,7 @@ class Route:
 
     @property
     def endpoints(self) -> tuple[Endpoint, ...]:
-        """Those that get new connections."""
+        """The endpoints that receive new connections: the ready ones, or else the draining ones."""
         return self.ready or self.draining
 
 
@@ -118,7 +126,7 @@ Table = Mapping[Frontend, Route]
 
 
 class HealthCheck(NamedTuple):
-    """What a `healthCheckNodePort` reports."""
+    """The Service and the number of local endpoints that a `healthCheckNodePort` reports."""
 
     service: str
     local_endpoints: int
@@ -129,11 +137,11 @@ class ServicePort(NamedTuple):
     protocol: str
     port: int
     node_port: int
-    """0: none."""
+    """The node port; 0 if there is none."""
 
 
 class Service(NamedTuple):
-    """What the proxy needs of one."""
+    """The fields of a Service that the proxy uses."""
 
     key: str
     ports: tuple[ServicePort, ...]
@@ -142,20 +150,20 @@ class Service(NamedTuple):
     load_balancer_ips: tuple[str, ...]
     affinity_seconds: int
     local: bool
-    """Whether its externalTrafficPolicy is Local."""
+    """Whether the Service's externalTrafficPolicy is Local."""
     internally_local: bool
-    """Whether its internalTrafficPolicy is."""
+    """Whether the Service's internalTrafficPolicy is Local."""
     health_check_port: int
     source_ranges: tuple[Network, ...]
 
 
 class PortEndpoints(NamedTuple):
-    """What one EndpointSlice says of one port; each endpoint with the name of its node."""
+    """The endpoints of one port in one EndpointSlice, each with the name of its node."""
 
     service: str
-    """Key of the Service; empty for a slice of none."""
+    """The key of the slice's Service; empty if it has none."""
     port: str
-    """Its name."""
+    """The name of the port."""
     ready: Mapping[Endpoint, str]
     draining: Mapping[Endpoint, str]
 
@@ -169,7 +177,7 @@ NodeNetworks = Mapping[str, tuple[Network, ...]]
 
 
 def read_node(node: Object) -> tuple[str, tuple[Network, ...]]:
-    """Its name, with its pod ranges and its own addresses."""
+    """Return a Node's name, with its pod CIDRs and its internal addresses as networks."""
     reported = (node.get("status") or {}).get("addresses") or ()
     own = [one["address"] for one in reported if one["type"] == "InternalIP"]
     ranges = (node.get("spec") or {}).get("podCIDRs") or ()
@@ -177,7 +185,9 @@ def read_node(node: Object) -> tuple[str, tuple[Network, ...]]:
 
 
 def read_service(service: Object) -> Service:
-    """TCP and UDP only. Raises ValueError for an address or port that cannot be bound."""
+    """Parse a Service, keeping only TCP and UDP ports. Raises ValueError for a bad address or
+    port.
+    """
     spec = service.get("spec") or {}
     cluster_ips = _addresses(spec.get("clusterIPs") or [spec.get("clusterIP")])
     proxied = bool(cluster_ips) and spec.get("type") != "ExternalName"
@@ -202,7 +212,7 @@ def read_service(service: Object) -> Service:
 
 
 def read_slice(endpoint_slice: Object) -> list[PortEndpoints]:
-    """One for each port."""
+    """Parse an EndpointSlice into one entry per port."""
     if HEADLESS_LABEL in meta.labels(endpoint_slice):
         return []
     name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
@@ -232,7 +242,8 @@ def by_service(slices: Iterable[list[PortEndpoints]]) -> Slices:
 def build(
     services: Iterable[Service], slices: Slices, node: ProxyNode, nodes: NodeNetworks
 ) -> Table:
-    """The table of one node's proxy. No other address displaces what the API server allocated.
+    """Build the routing table of one node's proxy. Addresses allocated by the API server win
+    conflicts.
 
     `nodes` is needed only for internalTrafficPolicy Local on a shared machine.
     """
@@ -257,7 +268,7 @@ def build(
 
 
 def health_checks(services: Iterable[Service], slices: Slices, node: str) -> dict[int, HealthCheck]:
-    """By `healthCheckNodePort`."""
+    """Return this node's health checks, keyed by `healthCheckNodePort`."""
     return {
         service.health_check_port: HealthCheck(
             service.key, ready_nodes(service, slices).count(node)
@@ -268,13 +279,13 @@ def health_checks(services: Iterable[Service], slices: Slices, node: str) -> dic
 
 
 def ready_nodes(service: Service, slices: Slices) -> list[str]:
-    """The node of each ready pod."""
+    """Return the node name of each of the Service's ready pods."""
     ports = slices.get(service.key, ())
     return list({one.address: node for port in ports for one, node in port.ready.items()}.values())
 
 
 class _Routes:
-    """Those of one port of a Service, by its traffic policies."""
+    """Builds the routes for one port of a Service, according to its traffic policies."""
 
     def __init__(
         self, service: Service, port: ServicePort, slices: Slices, node: ProxyNode
@@ -295,7 +306,7 @@ class _Routes:
         )
 
     def internal(self, nodes: NodeNetworks) -> Route:
-        """That of a cluster IP."""
+        """Return the route for a cluster IP."""
         if not self._service.internally_local:
             return self._all
         if self._node.own_machine:
@@ -304,9 +315,10 @@ class _Routes:
         return replace(self._all, by_client=by_client)
 
     def external(self, frontend: Frontend, *, shared: bool = True) -> Route:
-        """That of a way in. As with kube-proxy, its policy is not for pods and the node itself.
+        """Return the route for a node port, external IP or load balancer address.
 
-        `shared`: whether all nodes have this frontend.
+        As with kube-proxy, externalTrafficPolicy does not apply to pods or the node itself.
+        `shared` says whether all nodes have this frontend.
         """
         node = self._node
         if not self._service.local:
@@ -337,7 +349,7 @@ def _frontends(addresses: Iterable[str], port: ServicePort) -> Iterator[Frontend
 
 def _read_port(port: Object) -> ServicePort:
     if not 0 < port["port"] < 1 << 16:
-        raise ValueError(f"{port['port']} is no port")
+        raise ValueError(f"{port['port']} is not a valid port")
     protocol = port.get("protocol") or "TCP"
     return ServicePort(port.get("name") or "", protocol, port["port"], port.get("nodePort") or 0)
 
@@ -362,7 +374,7 @@ def _affinity(spec: Object) -> int:
 
 
 def _is_ready(endpoint: Object) -> bool:
-    """Absent means ready (discovery.k8s.io/v1: nil is to be read as true)."""
+    """Whether an endpoint is ready. A missing condition means ready (discovery.k8s.io/v1)."""
     return (endpoint.get("conditions") or {}).get("ready", True) is not False
 
 

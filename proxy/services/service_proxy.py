@@ -1,4 +1,6 @@
-"""Wires the proxy to the API: every change of a Service or EndpointSlice makes a new table."""
+"""Connects the proxy to the API: each change of a Service or EndpointSlice rebuilds the routing
+table.
+"""
 
 import asyncio
 import contextlib
@@ -19,16 +21,19 @@ log = logging.getLogger(__name__)
 
 
 SETTLE_SECONDS = 0.002
-"""Changes that come this close together make one table."""
+"""Seconds to wait for further changes before rebuilding the table."""
 PACE, REST_MAX = 0.0002, 1.0
-"""Seconds of that for each Service, and at most: a larger table is rebuilt less often, so that a
-burst of changes costs in proportion to its length."""
+"""Further seconds to wait per Service, and the maximum wait. A larger table is rebuilt less often,
+so that the cost of a burst of changes is proportional to its length.
+"""
 RETRY_SECONDS = 2.0
-"""After this time a port that was in use is tried again."""
+"""Seconds before retrying a port that was in use."""
 
 
 class ServiceProxy:
-    """Component: listens on the addresses of all Services and balances connections."""
+    """The component that listens on the addresses of all Services and balances their
+    connections.
+    """
 
     name = "service-proxy"
 
@@ -54,7 +59,7 @@ class ServiceProxy:
         self._tasks = TaskSet(self.name, on_death)
 
     async def start(self) -> None:
-        """Serve from the moment that Services and EndpointSlices are known, in the background."""
+        """Start serving in the background, as soon as Services and EndpointSlices are synced."""
         for informer in (self._services, self._slices):
             informer.subscribe(lambda _: self._changed.set())
         self._tasks.spawn(self._follow(), name="follow")
@@ -86,7 +91,7 @@ class ServiceProxy:
         return await self._health_checks.apply(checks) and listening
 
     async def _node_networks(self) -> NodeNetworks:
-        """Nodes are watched only once a Service needs them."""
+        """Return each node's networks. Nodes are watched only once a Service needs them."""
         if self._nodes is None:
             self._nodes = self._informers.informer(kinds.NODE, label_selector="!podling.io/hollow")
             self._nodes.subscribe(lambda _: self._changed.set())

@@ -1,6 +1,6 @@
-"""Removes from a routing table what would turn the proxy against its own machine. Pure.
+"""Removes the routes that would let the proxy be used against its own machine. Pure.
 
-The author of a Service chooses its external IPs, and any node the addresses of its pods.
+The author of a Service chooses its external IPs, and any node chooses the addresses of its pods.
 """
 
 from collections.abc import Callable
@@ -10,11 +10,13 @@ from ipaddress import ip_address
 from podling.proxy.services.routing_table import Endpoint, Frontend, ProxyNode, Route, Table
 
 MACHINE_LOCAL = ("127.0.", "169.254.")
-"""Servers that rely on being out of reach: those of localhost, and a cloud's metadata."""
+"""Address prefixes of servers that rely on being unreachable: localhost, and cloud metadata."""
 
 
 def without_unsafe(table: Table, node: ProxyNode) -> Table:
-    """Each route that loses something says why in `problem`."""
+    """Return the table without unsafe frontends and endpoints. Affected routes say why in
+    `problem`.
+    """
     frontends = {frontend[:2] for frontend in table}
     allocated = {frontend[:2] for frontend, route in table.items() if not route.chosen_by}
     endpoints = {one for route in table.values() for one in route.endpoints}

@@ -1,7 +1,7 @@
-"""Which plug-ins a profile has at each extension point, and with which weights.
+"""Works out a profile's enabled plugins, and their weights, at each extension point.
 
-`multiPoint` changes the default plug-ins at all points that they extend; what is said of a single
-point takes precedence over that.
+`multiPoint` changes the default plugins at all points that they extend. The configuration of a
+single point takes precedence over it.
 """
 
 from collections.abc import Mapping
@@ -16,7 +16,7 @@ from podling.controlplane.scheduler.configuration.schema import (
 from podling.controlplane.scheduler.profiles import Listers, default_plugins
 
 Enabled = dict[str, int]
-"""Weights by the names of plug-ins, in the order in which they are called."""
+"""Maps plugin names to weights, in the order in which the plugins are called."""
 
 MULTI_POINT: Final = "multiPoint"
 _PLUGINS: Final = default_plugins(Listers())
@@ -38,7 +38,9 @@ EXTENDED_BY: Final[Mapping[str, set[str]]] = {
     "bind": {"DefaultBinder"},
     "postBind": set(),
 }
-"""Upstream's names. Those without a file in `plugins` are parts of the scheduler itself."""
+"""The plugins of each extension point, by upstream's names. Those without a file in `plugins` are
+built into the scheduler.
+"""
 DEFAULTS: Final[Mapping[str, int]] = {
     **{name: each.weight for name, each in _PLUGINS.items()},
     **dict.fromkeys(("PrioritySort", "NodeName", "DefaultPreemption", "DefaultBinder"), 0),
@@ -46,7 +48,10 @@ DEFAULTS: Final[Mapping[str, int]] = {
 
 
 def enabled_plugins(plugins: Mapping[str, Any], path: str) -> dict[str, Enabled]:
-    """By extension point, of the field `plugins` at `path`. Raises ConfigurationError."""
+    """Return the enabled plugins by extension point, given the field `plugins` at `path`.
+
+    Raises ConfigurationError.
+    """
     sets = {point: _read(given, point, f"{path}.{point}") for point, given in plugins.items()}
     multi_point = sets.get(MULTI_POINT, PluginSet())
     everywhere = _not_disabled(DEFAULTS, multi_point) | _listed(multi_point)
@@ -62,7 +67,7 @@ def enabled_plugins(plugins: Mapping[str, Any], path: str) -> dict[str, Enabled]
 
 
 def check_known(name: str, path: str) -> None:
-    """Raises ConfigurationError."""
+    """Raise ConfigurationError if there is no plugin with this name."""
     if name not in DEFAULTS:
         known = ", ".join(sorted(DEFAULTS))
         raise ConfigurationError(path, f'plugin "{name}" does not exist; there are: {known}')

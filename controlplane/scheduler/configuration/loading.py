@@ -1,4 +1,4 @@
-"""From the text of a file to the configuration of a scheduler."""
+"""Loads the scheduler's configuration from the text of a KubeSchedulerConfiguration file."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -32,7 +32,9 @@ OF_THE_PROCESS: Final = (
     "leaderElection",
     "parallelism",
 )
-"""Fields that most files have, and that mean nothing to a scheduler inside an API server."""
+"""Common fields that configure a scheduler process, and are ignored because ours runs in a
+replica.
+"""
 
 
 def _default_profiles(listers: Listers) -> Iterable[Profile]:
@@ -42,18 +44,18 @@ def _default_profiles(listers: Listers) -> Iterable[Profile]:
 @dataclass(frozen=True, slots=True)
 class SchedulerConfig:
     profiles: Callable[[Listers], Iterable[Profile]] = _default_profiles
-    """One for each scheduler name; pods that name another are left alone."""
+    """Builds one profile per scheduler name. Pods that name another scheduler are left alone."""
     pending: PendingConfig = field(default_factory=PendingConfig)
     bindings_in_flight: int = 64
-    """No further decision is made while this many bindings are under way."""
+    """Most concurrent bindings. No further pod is scheduled while this many are in progress."""
     condition_backoff: tuple[float, float] = (0.1, 10.0)
-    """Seconds, first and longest, between attempts to write a pod's condition."""
+    """First and longest delay, in seconds, between attempts to write a pod's condition."""
     warnings: tuple[str, ...] = ()
-    """About the file that it was loaded from, for its author."""
+    """Warnings about the configuration file, to show to its author."""
 
 
 def load(text: str) -> SchedulerConfig:
-    """Of YAML or JSON. Raises ConfigurationError."""
+    """Parse a KubeSchedulerConfiguration in YAML or JSON. Raises ConfigurationError."""
     try:
         document = config_files.parse(text, unique=True)
     except config_files.FileError as error:
@@ -72,7 +74,7 @@ def load(text: str) -> SchedulerConfig:
 
 
 def _without_nulls(value: Any) -> Any:
-    """A field without a value is absent, as everywhere in Kubernetes."""
+    """Drop null fields, which count as absent, as everywhere in Kubernetes."""
     if isinstance(value, dict):
         return {key: _without_nulls(item) for key, item in value.items() if item is not None}
     return list(map(_without_nulls, value)) if isinstance(value, list) else value

@@ -1,4 +1,4 @@
-"""The `args` of each plug-in in `pluginConfig`, and what they change in a profile."""
+"""The `args` of each plugin in `pluginConfig`, and how they change a profile."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -31,13 +31,15 @@ from podling.kube.objects.node_selection import NodeTerm, node_term
 
 
 class Args(Fields, frozen=True):
-    """Of a plug-in that takes none."""
+    """The base class of plugin arguments, used as is for a plugin that takes none."""
 
     api_version: ApiVersion | None = None
     kind: str = ""
 
     def apply(self, profile: Profile, path: str) -> Profile:
-        """The profile with these arguments, which are at `path`. Raises ConfigurationError."""
+        """Return the profile with these arguments, found at `path`, applied. Raises
+        ConfigurationError.
+        """
         return profile
 
 
@@ -156,7 +158,9 @@ class NodeAffinityArgs(Args, frozen=True):
 
 
 class Constraint(Fields, frozen=True):
-    """Without a selector: it is about the pods of the same owner."""
+    """A default topology spread constraint. It has no selector, and counts the pods of the same
+    owner.
+    """
 
     max_skew: Positive
     topology_key: Name

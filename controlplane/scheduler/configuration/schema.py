@@ -1,4 +1,4 @@
-"""The fields of the file, with their types and ranges."""
+"""The fields of a KubeSchedulerConfiguration file, with their types and ranges."""
 
 from collections.abc import Hashable, Sequence
 from typing import Annotated, Any, Literal, TypeVar
@@ -16,20 +16,20 @@ ApiVersion = Literal["kubescheduler.config.k8s.io/v1"]
 
 
 class ConfigurationError(ValueError):
-    """The file cannot be used; the text begins with the path of the field."""
+    """The scheduler configuration is invalid. The message begins with the path of the field."""
 
     def __init__(self, path: str, problem: str) -> None:
         super().__init__(f"{path}: {problem}" if path else problem)
 
 
 class Fields(msgspec.Struct, frozen=True, forbid_unknown_fields=True, rename="camel"):
-    """A part of the file."""
+    """The base class of all sections of the file: camelCase names, and no unknown fields."""
 
 
 class PluginEntry(Fields, frozen=True):
     name: Name
     weight: Natural = 0
-    """0 counts as 1."""
+    """The plugin's score weight; 0 counts as 1."""
 
 
 class PluginSet(Fields, frozen=True):
@@ -61,7 +61,7 @@ class KubeSchedulerConfiguration(Fields, frozen=True):
 
 
 def convert(value: object, to: type[T], path: str) -> T:
-    """The part of the file at `path`, checked. Raises ConfigurationError."""
+    """Check and convert the section of the file at `path`. Raises ConfigurationError."""
     try:
         return msgspec.convert(value, to)
     except msgspec.ValidationError as error:
@@ -70,7 +70,9 @@ def convert(value: object, to: type[T], path: str) -> T:
 
 
 def check_unique(values: Sequence[Hashable], path: str, field: str) -> None:
-    """`values`: the `field` of each item of the list at `path`. Raises ConfigurationError."""
+    """Raise ConfigurationError if `values`, the `field` of each item of the list at `path`,
+    repeat.
+    """
     for index, value in enumerate(values):
         if value in values[:index]:
             raise ConfigurationError(f"{path}[{index}].{field}", f'Duplicate value: "{value}"')

@@ -1,4 +1,6 @@
-"""Devices of one node for all requests of a pod: a depth-first search that takes the first fit."""
+"""Finds devices on one node for all requests of a pod, by a depth-first search for the first
+fit.
+"""
 
 import hashlib
 from collections import Counter
@@ -12,13 +14,13 @@ from podling.kube.objects import meta, resource_lists
 from podling.kube.objects.meta import Object
 
 MAX_DEVICES: Final = 32
-"""Of one claim, as the API has it."""
+"""Most devices that the API allows in one claim."""
 MAX_STEPS: Final = 10_000
-"""Devices tried on one node. Constraints can make the search exponential."""
+"""Most devices tried on one node, because constraints can make the search exponential."""
 
 
 class SearchTooLongError(Exception):
-    """Whether the node has the devices was not found out within MAX_STEPS."""
+    """The search for devices on a node did not finish within MAX_STEPS."""
 
 
 class Choice(NamedTuple):
@@ -27,7 +29,7 @@ class Choice(NamedTuple):
 
 
 class Allocator:
-    """For one node, and one call of `allocate`."""
+    """Searches one node for devices. Each instance serves a single call of `allocate`."""
 
     def __init__(self, inventory: Inventory, allocations: Allocations, node: NodeFacts) -> None:
         self._allocations = allocations
@@ -45,7 +47,7 @@ class Allocator:
         self._steps = 0
 
     def allocate(self, requests: Sequence[Sequence[Request]]) -> list[Choice] | None:
-        """Devices for one alternative of each request; None if there are not enough.
+        """Return devices for one alternative of each request, or None if there are not enough.
 
         Raises ClaimError and SearchTooLongError.
         """
@@ -71,7 +73,9 @@ class Allocator:
         count: int,
         later: Sequence[Sequence[Request]],
     ) -> bool:
-        """`count` more of `devices`, such that the `later` requests can be satisfied too."""
+        """Try to choose `count` more of `devices` such that the `later` requests can be satisfied
+        too.
+        """
         if not count:
             return self._satisfy(later)
         for index in range(len(devices) - count + 1):
@@ -130,7 +134,7 @@ class Allocator:
 
 
 def allocation_result(claim: Object, chosen: Sequence[Choice], node_name: str) -> Object:
-    """`status.allocation` of one of the claims for which `chosen` was found."""
+    """Return a claim's `status.allocation`, built from its share of the `chosen` devices."""
     own = [choice for choice in chosen if choice.request.claim is claim]
     requests = list(dict.fromkeys(choice.request for choice in own))
     config = [
@@ -164,7 +168,9 @@ def _result(choice: Choice) -> Object:
 
 
 def _node_term(devices: Sequence[Device], node_name: str) -> Object:
-    """Selects the nodes that reach all of them; empty if every node does."""
+    """Return the node selector term for the nodes that can reach all the devices; empty if any
+    can.
+    """
     if any(device.node_name or device.spec.get("bindsToNode") for device in devices):
         return {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node_name]}]}
     term: Object = {}

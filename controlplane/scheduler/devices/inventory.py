@@ -1,4 +1,4 @@
-"""The devices of all ResourceSlices, and which claims have them."""
+"""The inventory of devices in all ResourceSlices, and of the claims that they are allocated to."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -11,7 +11,7 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE, node_term
 
 Amounts = Mapping[tuple[str, ...], int]
-"""In billionths. A key names a counter of a pool, or a capacity of a device."""
+"""Amounts in billionths. A key names a pool's counter or a device's capacity."""
 
 
 class DeviceId(NamedTuple):
@@ -21,7 +21,7 @@ class DeviceId(NamedTuple):
 
     @classmethod
     def of(cls, result: Object) -> "DeviceId":
-        """Of a DeviceRequestAllocationResult."""
+        """Return the ID of the device in a DeviceRequestAllocationResult."""
         return cls(result["driver"], result["pool"], result["device"])
 
     def capacity_key(self, name: str) -> tuple[str, ...]:
@@ -30,55 +30,57 @@ class DeviceId(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Device:
-    """One entry of a ResourceSlice."""
+    """One device listed in a ResourceSlice."""
 
     id: DeviceId
     spec: Object
     node_name: str
-    """The one node that it is attached to; empty if `node_selector` says which."""
+    """The node that the device is attached to; empty if `node_selector` applies instead."""
     node_selector: Object | None
-    """None: all nodes."""
+    """Selects the nodes that can reach the device; None means all nodes."""
     taints: tuple[Object, ...]
-    """Those that keep claims away, its own and those of DeviceTaintRules."""
+    """The taints that keep claims away: the device's own, and those from DeviceTaintRules."""
     counters: Amounts
-    """What it takes of its pool while it is allocated."""
+    """The pool counters that the device consumes while it is allocated."""
     selected: dict[str, bool] = field(default_factory=dict)
-    """What CEL expressions have made of it."""
+    """Cached results of CEL selectors for this device, by expression."""
 
     @property
     def shared(self) -> bool:
-        """Whether several requests may each have a part of its capacity."""
+        """Whether several requests may each take a share of the device's capacity."""
         return bool(self.spec.get("allowMultipleAllocations"))
 
     def is_available_on(self, node: NodeFacts) -> bool:
         return self.node_name == node.name if self.node_name else selects(self.node_selector, node)
 
     def attribute(self, name: str) -> Object | None:
-        """By its full name; the driver may have left out its own domain."""
+        """Return an attribute by its fully qualified name. The driver may have omitted its own
+        domain.
+        """
         attributes: Mapping[str, Object] = self.spec.get("attributes") or {}
         return attributes.get(name) or attributes.get(name.removeprefix(f"{self.id.driver}/"))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Pool:
-    """The newest generation of the slices that a driver publishes under one name."""
+    """A device pool: the newest generation of the slices that a driver publishes under one name."""
 
     devices: tuple[Device, ...]
     limits: Amounts
     complete: bool
-    """Whether all its slices are there; until then nothing is allocated from it."""
+    """Whether all of the pool's slices exist. Until then nothing is allocated from it."""
 
 
 class Slice(NamedTuple):
     """One ResourceSlice."""
 
     pool: tuple[str, str]
-    """Driver and name."""
+    """The driver and the pool name."""
     generation: int
     slice_count: int
-    """Of its pool."""
+    """Number of slices that the whole pool has."""
     devices: tuple[Device, ...]
-    """With their own taints only."""
+    """The slice's devices, without the taints from DeviceTaintRules."""
     limits: Amounts
 
 
@@ -86,9 +88,9 @@ class TaintRule(NamedTuple):
     """One DeviceTaintRule."""
 
     selector: Mapping[str, str] | None
-    """Fields of `DeviceId`; None selects no device."""
+    """Required values of `DeviceId` fields; None selects no device."""
     taints: tuple[Object, ...]
-    """Its taint, if that keeps claims away."""
+    """The rule's taint, if its effect keeps claims away."""
 
     def selects(self, device: DeviceId) -> bool:
         return self.selector is not None and self.selector.items() <= device._asdict().items()
@@ -102,14 +104,14 @@ def selects(selector: Object | None, node: NodeFacts) -> bool:
 
 
 class Inventory:
-    """What is published at one moment."""
+    """All device pools that are published at one moment."""
 
     def __init__(self, slices: Iterable[Slice] = (), taint_rules: Sequence[TaintRule] = ()) -> None:
         by_pool: defaultdict[tuple[str, str], list[Slice]] = defaultdict(list)
         for each in slices:
             by_pool[each.pool].append(each)
         self._pools: dict[str, list[Pool]] = {}
-        """By node; under "" those with devices that several nodes reach."""
+        """The pools by node name. Those whose devices several nodes can reach are under ""."""
         for name in sorted(by_pool):
             pool = _pool(by_pool[name], taint_rules)
             nodes = {device.node_name for device in pool.devices}
@@ -117,19 +119,19 @@ class Inventory:
                 self._pools.setdefault(node, []).append(pool)
 
     def pools(self, node_name: str) -> list[Pool]:
-        """Those that may have devices for the node."""
+        """Return the pools that may have devices for the node."""
         return [*self._pools.get(node_name, ()), *self._pools.get("", ())]
 
 
 class Allocations:
-    """Which claims have which devices. Access for administrators takes nothing."""
+    """Tracks which claims hold which devices. Admin access does not use up a device."""
 
     def __init__(self) -> None:
         self._by_claim: dict[str, list[Object]] = {}
         self._by_device: dict[DeviceId, list[Object]] = {}
 
     def set(self, claim_key: str, allocation: Object | None) -> bool:
-        """The claim has this AllocationResult now; returns whether that frees a device."""
+        """Record a claim's current AllocationResult, and return whether that frees a device."""
         before = self._by_claim.pop(claim_key, [])
         for result in before:
             self._by_device[DeviceId.of(result)].remove(result)
@@ -146,7 +148,7 @@ class Allocations:
         return device.id in self._by_device
 
     def remaining(self, pool: Pool) -> Amounts:
-        """What is left of the pool's limits."""
+        """Return the pool's counters and capacities that are not yet consumed."""
         left = Counter(pool.limits)
         for device in filter(self.is_allocated, pool.devices):
             left.subtract(device.counters)
@@ -157,7 +159,7 @@ class Allocations:
 
 
 def read_slice(resource_slice: Object) -> Slice:
-    """For `Informer.read`."""
+    """Parse a ResourceSlice; for use with `Informer.read`."""
     spec, pool = resource_slice["spec"], resource_slice["spec"]["pool"]
     devices = tuple(
         _device(spec, entry)
@@ -176,7 +178,7 @@ def read_slice(resource_slice: Object) -> Slice:
 
 
 def read_taint_rule(rule: Object) -> TaintRule:
-    """For `Informer.read`."""
+    """Parse a DeviceTaintRule; for use with `Informer.read`."""
     return TaintRule(rule["spec"].get("deviceSelector"), _repelling([rule["spec"]["taint"]]))
 
 

@@ -1,4 +1,4 @@
-"""What a ResourceClaim asks for, and which devices would do."""
+"""Parses the device requests of a ResourceClaim, and matches devices against them."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ from podling.kube.objects.resource_lists import ResourceList
 
 
 class ClaimError(Exception):
-    """The claim cannot be allocated as it is, on any node; the text says why."""
+    """The claim cannot be allocated on any node as it is. The message says why."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -23,13 +23,13 @@ class Request:
 
     claim: Object
     name: str
-    """`gpu`, or `gpu/large` for an alternative."""
+    """The request's name, such as `gpu`, or `gpu/large` for an alternative."""
     spec: Object
     device_class: Object
 
     @property
     def count(self) -> int | None:
-        """None: all that it selects."""
+        """The number of devices requested; None means all matching devices."""
         return None if self.spec.get("allocationMode") == "All" else self.spec.get("count", 1)
 
     @property
@@ -37,12 +37,14 @@ class Request:
         return bool(self.spec.get("adminAccess"))
 
     def is_subject_to(self, rule: Object) -> bool:
-        """Whether a constraint or a configuration of its claim applies to it."""
+        """Whether a constraint or configuration of the claim applies to this request."""
         named = rule.get("requests")
         return not named or self.name in named or self.name.partition("/")[0] in named
 
     def selects(self, device: Device) -> bool:
-        """By the selectors of its class, its own, and the capacity. Raises ClaimError."""
+        """Whether a device matches the class's and the request's selectors and capacity. Raises
+        ClaimError.
+        """
         return (
             _selected(self.device_class["spec"], device, f"class {meta.name(self.device_class)}")
             and _selected(self.spec, device, f"claim {meta.key(self.claim)}")
@@ -53,7 +55,9 @@ class Request:
         return all(tolerates(tolerations(self.spec), taint) for taint in device.taints)
 
     def share_of(self, device: Device) -> ResourceList | None:
-        """What it would consume of each capacity of the device; None if that is too small."""
+        """Return how much of each capacity of the device the request would consume; None if it is
+        too small.
+        """
         wanted = resource_lists.parse((self.spec.get("capacity") or {}).get("requests"))
         share = {}
         for name, capacity in (device.spec.get("capacity") or {}).items():
@@ -65,7 +69,7 @@ class Request:
 
 
 def requests_of(claim: Object, class_of: Callable[[str], Object | None]) -> list[list[Request]]:
-    """For each request its alternatives, the preferred one first. Raises ClaimError."""
+    """Return the alternatives of each of a claim's requests, preferred first. Raises ClaimError."""
 
     def request(name: str, spec: Object) -> Request:
         class_name = spec["deviceClassName"]
@@ -82,7 +86,7 @@ def requests_of(claim: Object, class_of: Callable[[str], Object | None]) -> list
 
 
 def device_claim(claim: Object) -> Object:
-    """`spec.devices`: requests, constraints and configuration."""
+    """Return a claim's `spec.devices`: its requests, constraints and configuration."""
     return (claim.get("spec") or {}).get("devices") or {}
 
 
@@ -102,7 +106,7 @@ def _selected(spec: Object, device: Device, owner: str) -> bool:
 
 
 def _consumed(wanted: Quantity | None, capacity: Object) -> Quantity | None:
-    """`wanted`, rounded up to what the device's policy allows; None if it is too much."""
+    """Round `wanted` up to what the device's request policy allows; None if it is too much."""
     policy = capacity.get("requestPolicy") or {}
     if wanted is None:
         return quantity.parse(policy.get("default") or capacity["value"])

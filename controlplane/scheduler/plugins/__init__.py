@@ -1,4 +1,5 @@
-"""What has a say in where pods go, a file for each plug-in; names and weights are upstream's. Pure.
+"""The scheduler's plugins, one per file, with upstream's names and weights. Pure.
 
-`plugin.py` says what a plug-in is; `controlplane/scheduler/profiles.py` lists them.
+`plugin.py` defines the plugin interface, and `controlplane/scheduler/profiles.py` lists the
+plugins.
 """

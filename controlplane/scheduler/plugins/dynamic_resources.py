@@ -1,4 +1,7 @@
-"""A pod goes where its ResourceClaims have their devices, or can get them. Texts are upstream's."""
+"""The DynamicResources plugin: a pod needs a node where its ResourceClaims have or can get devices.
+
+The messages are upstream's.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -28,25 +31,25 @@ CANNOT_ALLOCATE: Final = "cannot allocate all claims"
 ELSEWHERE: Final = "resourceclaim not available on the node"
 TIMED_OUT: Final = "timed out trying to allocate devices"
 ADMIN_ACCESS: Final = "resource.kubernetes.io/admin-access"
-"""The label of the namespaces whose claims may have devices that are in use."""
+"""The label of the namespaces whose claims may have admin access to devices that are in use."""
 MAX_TIMEOUTS: Final = 3
-"""Nodes on which the search was too long, after which it is tried on no further one."""
+"""Number of nodes on which the device search may time out before no further node is tried."""
 
 
 @dataclass(slots=True)
 class PodDevices:
-    """The claims of one pod."""
+    """The ResourceClaims of one pod, and the devices found for them on each node."""
 
     claims: list[Object]
     requests: list[list[Request]]
-    """Of those that are not allocated yet."""
+    """The requests of the claims that are not allocated yet."""
     chosen: dict[str, list[Choice]] = field(default_factory=dict)
-    """By the nodes that `filter` has accepted."""
+    """The devices chosen on each node that `filter` has accepted, by node name."""
     timeouts: int = 0
 
 
 def pod_devices(pod: PodInfo, get: GetObject) -> PodDevices:
-    """Raises PodRejected."""
+    """Look up a pod's ResourceClaims and their requests. Raises PodRejected."""
     claims = [_claim(pod, wanted, get) for wanted in dict.fromkeys(pod.resource_claims)]
     try:
         requests = [
@@ -112,7 +115,7 @@ class DynamicResources(Plugin[PodDevices]):
         return ACCEPTED
 
     def score(self, state: PodDevices, nodes: Sequence[NodeInfo]) -> list[float] | None:
-        """The earlier the alternatives of `firstAvailable` that a node has, the better."""
+        """Score nodes higher if they satisfy earlier alternatives of `firstAvailable`."""
         ranks = {each: rank for listed in state.requests for rank, each in enumerate(listed)}
         chosen = (state.chosen.get(node.facts.name, ()) for node in nodes)
         return fewest_is_best([sum(ranks[request] for request in dict(each)) for each in chosen])

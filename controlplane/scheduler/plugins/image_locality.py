@@ -1,4 +1,4 @@
-"""Nodes that have the images of a pod can start it sooner."""
+"""The ImageLocality plugin, which prefers nodes that already have a pod's images."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -10,18 +10,18 @@ from podling.controlplane.scheduler.snapshot import Snapshot
 
 MIB: Final = 1024 * 1024
 SMALL: Final = 23 * MIB
-"""Bytes that are not worth a point."""
+"""Image size, in bytes, below which a node earns no points."""
 LARGE: Final = 1000 * MIB
-"""Bytes of each image that earn all points."""
+"""Size per image, in bytes, at which a node earns all points."""
 
 
 class ImageLocality(Plugin[Mapping[str, float]]):
     name = "ImageLocality"
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Mapping[str, float] | None:
-        """The share of the nodes that has each image: what one node alone has, counts little.
+        """Return the share of nodes that has each image, by which its size is weighted.
 
-        Otherwise that one would get all pods of the image.
+        Otherwise, a node that alone has an image would attract all pods that use it.
         """
         shares = {
             image: snapshot.image_nodes[image] / len(snapshot.nodes)

@@ -1,9 +1,9 @@
-"""Which pods may, should and must not be near each other ("Assigning Pods to Nodes").
+"""The InterPodAffinity plugin, which enforces and scores pod affinity and anti-affinity.
 
-Near means: on nodes with the same value of the label that a term names, a *domain*. For the pod in
-question it is worked out once in which domains there are pods that its terms match, and which
-domains are closed to it by the terms of pods already there. A pod that wants others like itself
-near may be the first of them.
+Two pods are near each other if their nodes have the same value of a term's topology key, which
+defines a *domain*. For the pod being scheduled, the plugin works out once which domains have pods
+that its terms match, and which are closed to it by the terms of existing pods. A pod with affinity
+to pods like itself may be the first of them. Source: the page "Assigning Pods to Nodes".
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -32,7 +32,7 @@ EXISTING_ANTI_AFFINITY: Final = "node(s) didn't satisfy existing pods anti-affin
 
 @dataclass(frozen=True, slots=True)
 class _MatchedBy(PodQuery):
-    """The pods that all of the terms match."""
+    """A query for the pods that match all of the terms."""
 
     terms: tuple[PodTerm, ...]
 
@@ -50,29 +50,31 @@ class _Having(PodQuery):
 
 @dataclass(frozen=True, slots=True)
 class Matches:
-    """For one term: how many pods it matches in each domain."""
+    """The number of pods that one affinity term matches in each topology domain."""
 
     topology_key: str
     counts: Mapping[str, int]
 
     def at(self, node: NodeInfo) -> int | None:
-        """In the node's domain; None if it lies in none."""
+        """Return the number of matching pods in the node's domain, or None if the node has no
+        domain.
+        """
         value = node.facts.labels.get(self.topology_key)
         return None if value is None else self.counts.get(value, 0)
 
 
 @dataclass(frozen=True, slots=True)
 class Neighbours:
-    """What matters of all other pods for one pod."""
+    """The per-domain counts of the other pods that affect one pod's affinity and anti-affinity."""
 
     near: tuple[Matches, ...]
     first: bool
-    """It wants others like itself near, and there is none yet."""
+    """Whether the pod requires affinity to pods like itself, and none exists yet."""
     apart: tuple[Matches, ...]
     closed: tuple[Matches, ...]
-    """The pods that require this one to stay away."""
+    """The existing pods whose required anti-affinity excludes this pod."""
     weights: tuple[tuple[int, Matches], ...]
-    """What those want who only prefer: above zero near, below zero far."""
+    """The preferred terms with their weights: positive for affinity, negative for anti-affinity."""
 
 
 class InterPodAffinity(Plugin[Neighbours]):
@@ -81,9 +83,11 @@ class InterPodAffinity(Plugin[Neighbours]):
     unresolvable = frozenset({AFFINITY})
 
     def __init__(self, hard_weight: int = 1, *, heeds_existing: bool = True) -> None:
-        """`hard_weight` is earned where a pod already there requires such a pod near it.
+        """`hard_weight` is the score for each existing pod whose required affinity matches the new
+        pod.
 
-        `heeds_existing`: whether pods already there count for one that has no preferences.
+        `heeds_existing` says whether existing pods' terms are scored for a pod without preferred
+        terms.
         """
         self._hard_weight = hard_weight
         self._heeds_existing = heeds_existing
@@ -130,7 +134,9 @@ class InterPodAffinity(Plugin[Neighbours]):
         return [MAX_SCORE * (total - least) / (most - least) for total in totals]
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        """Any node may help; of the pods, those it wants near or far, or that want it far."""
+        """Wake the pod on any node change, or on a change of a pod that it has (anti-)affinity
+        with.
+        """
         if isinstance(change, NodeChange | TopologyChange):
             return True
         if not isinstance(change, PodChange):

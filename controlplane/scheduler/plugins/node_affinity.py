@@ -1,4 +1,4 @@
-"""The node selector and node affinity of a pod, required and preferred."""
+"""The NodeAffinity plugin, which applies a pod's node selector and its node affinity."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -20,7 +20,9 @@ class NodeAffinity(Plugin[PodInfo]):
     def __init__(
         self, required: Sequence[NodeTerm] = (), preferred: Sequence[tuple[int, NodeTerm]] = ()
     ) -> None:
-        """Terms that are added to those of every pod; of the `required` ones any must match."""
+        """`required` and `preferred` terms are added to every pod. One of the required terms must
+        match.
+        """
         self._required = required
         self._preferred = tuple(preferred)
 
@@ -44,6 +46,6 @@ class NodeAffinity(Plugin[PodInfo]):
 
 
 def _weights(terms: Sequence[tuple[int, NodeTerm]], node: NodeInfo) -> int:
-    """Of the preferred terms that the node matches."""
+    """Return the total weight of the preferred terms that the node matches."""
     facts = node.facts
     return sum(weight for weight, term in terms if term.matches(facts.name, facts.labels))

@@ -1,4 +1,4 @@
-"""A port of the node is given to one pod only."""
+"""The NodePorts plugin, which gives each host port of a node to only one pod."""
 
 from collections.abc import Sequence
 from typing import Final

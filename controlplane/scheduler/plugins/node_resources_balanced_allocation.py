@@ -1,4 +1,7 @@
-"""Resources of a node should be used up alike: what is left of one is of no use without others."""
+"""The NodeResourcesBalancedAllocation plugin, which prefers nodes with evenly used resources.
+
+What is left of one resource is useless without the others.
+"""
 
 from collections.abc import Sequence
 from statistics import pstdev
@@ -17,17 +20,21 @@ class NodeResourcesBalancedAllocation(Plugin[Resources]):
         self._names = [name for name, _ in resources]
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Resources | None:
-        """Not for a pod that requests nothing: it changes no balance."""
+        """Return the pod's requests, or None if it requests nothing and so changes no balance."""
         return pod.requests if any(pod.requests.get(name) for name in self._names) else None
 
     def score(self, state: Resources, nodes: Sequence[NodeInfo]) -> list[float]:
-        """75 if the pod leaves the balance as it is, more if it mends it, less if it upsets it."""
+        """Score 75 if the pod leaves a node's balance unchanged, more if it improves it, less if
+        not.
+        """
         return score_by_usage(
             nodes, lambda node: 75 + (self._balance(node, state) - self._balance(node, {})) / 2
         )
 
     def _balance(self, node: NodeInfo, more: Resources) -> float:
-        """100 if the same share of every resource is requested, 50 if all of one of two is."""
+        """Return the node's balance: 100 if all resources are equally used, 50 if just one of two
+        is full.
+        """
         shares = []
         for name in self._names:
             allocatable = node.facts.allocatable.get(name)

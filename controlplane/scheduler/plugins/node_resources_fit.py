@@ -1,6 +1,7 @@
-"""What a pod requests must be left on its node; a strategy says which of the nodes is best.
+"""The NodeResourcesFit plugin, which requires room for a pod's requests and scores by a strategy.
 
-LeastAllocated spreads pods, MostAllocated packs them, RequestedToCapacityRatio goes by a curve.
+LeastAllocated spreads pods, MostAllocated packs them, and RequestedToCapacityRatio follows a curve.
+
 Source: the Kubernetes document "Resource Bin Packing".
 """
 
@@ -23,7 +24,7 @@ TOO_MANY_PODS: Final = "Too many pods"
 CPU_AND_MEMORY: Final = (("cpu", 1), ("memory", 1))
 
 Strategy = Callable[[int, int], float]
-"""(requested, allocatable) of one resource -> points, 0 to 100."""
+"""Maps (requested, allocatable) of one resource to a score from 0 to 100."""
 
 
 def least_allocated(requested: int, allocatable: int) -> float:
@@ -36,10 +37,10 @@ def most_allocated(requested: int, allocatable: int) -> float:
 
 @dataclass(frozen=True, slots=True)
 class RequestedToCapacityRatio:
-    """Points by utilization, in a straight line between those that are given."""
+    """A strategy that scores utilization by linear interpolation between given points."""
 
     shape: tuple[tuple[float, float], ...]
-    """Utilization in percent and its points, 0 to 100, by rising utilization."""
+    """Points of (utilization in percent, score from 0 to 100), by increasing utilization."""
 
     def __call__(self, requested: int, allocatable: int) -> float:
         utilization = min(100.0 * requested / allocatable, 100.0)
@@ -61,7 +62,8 @@ class NodeResourcesFit(Plugin[PodInfo]):
         resources: Sequence[tuple[str, int]] = CPU_AND_MEMORY,
         ignored: frozenset[str] = frozenset(),
     ) -> None:
-        """`resources` and their weights are compared by `strategy`; `ignored` are not filtered by.
+        """`strategy` scores the weighted `resources`. The filter does not check `ignored`
+        resources.
 
         An ignored name without a slash stands for all resources of that domain.
         """
@@ -107,7 +109,9 @@ class NodeResourcesFit(Plugin[PodInfo]):
 
 
 def _requested(name: str, pod: PodInfo, node: NodeInfo) -> int:
-    """With the pod on it. Containers that request no cpu or memory are taken to use some."""
+    """Return the node's requested amount including the pod. Missing CPU and memory requests get
+    defaults.
+    """
     if name == "cpu":
         return node.assumed_cpu + pod.assumed_cpu
     if name == "memory":

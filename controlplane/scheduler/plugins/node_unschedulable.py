@@ -1,4 +1,6 @@
-"""Cordoned nodes take no pods, but those that tolerate the taint that goes with it."""
+"""The NodeUnschedulable plugin, which rejects cordoned nodes unless the pod tolerates their
+taint.
+"""
 
 from collections.abc import Sequence
 from typing import Final

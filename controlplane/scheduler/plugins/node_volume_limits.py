@@ -1,4 +1,4 @@
-"""A node attaches no more volumes of a CSI driver than its CSINode allows."""
+"""The NodeVolumeLimits plugin, which enforces each CSI driver's volume limit from the CSINode."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -26,7 +26,7 @@ class NodeVolumeLimits(Plugin[Mapping[str, str]]):
         self._get = get
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Mapping[str, str] | None:
-        """The driver of each claim."""
+        """Return the CSI driver of each of the pod's claims."""
         return {key: self._driver(key) for key in pod.claim_keys} if pod.claims else None
 
     def filter(self, state: Mapping[str, str], node: NodeInfo) -> Sequence[str]:
@@ -46,7 +46,9 @@ class NodeVolumeLimits(Plugin[Mapping[str, str]]):
         return isinstance(change, ClaimChange) or super().woken_by(pod, change)
 
     def _driver(self, key: str) -> str:
-        """Of the claim's volume, or of the one that will be provisioned; empty if there is none."""
+        """Return the CSI driver of a claim's volume, or its class's provisioner; empty if there is
+        none.
+        """
         claim = self._get(kinds.PERSISTENT_VOLUME_CLAIM, key) or {"spec": {}}
         volume = self._get(kinds.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
         if volume is not None:

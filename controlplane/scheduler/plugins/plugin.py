@@ -1,4 +1,4 @@
-"""What a plug-in is, and which changes of the cluster may help a pod that fits nowhere."""
+"""The scheduler plugin interface, and the cluster changes that may help an unschedulable pod."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -19,31 +19,35 @@ ACCEPTED: Final[Sequence[str]] = ()
 
 
 class PodRejected(Exception):
-    """The pod has to wait, whatever the node; the text says why."""
+    """The pod cannot be scheduled on any node for now. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeChange:
-    """A node came, has changed, or has fewer pods."""
+    """A node was added, has changed, or has fewer pods."""
 
     node: NodeInfo
 
 
 @dataclass(frozen=True, slots=True)
 class TopologyChange:
-    """A node came, or has other labels or taints, which matters to pods that go elsewhere."""
+    """A node was added or its labels or taints changed, which can affect placement on other
+    nodes.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class PodChange:
-    """A pod came to a node or left it, which matters to pods elsewhere."""
+    """A pod was added to a node or removed from it, which can affect placement on other nodes."""
 
     pod: PodInfo
 
 
 @dataclass(frozen=True, slots=True)
 class ClaimChange:
-    """A PersistentVolumeClaim has changed or, if `key` is empty, what any may wait for."""
+    """A PersistentVolumeClaim changed or, if `key` is empty, something that any claim may wait
+    for.
+    """
 
     key: str
 
@@ -59,20 +63,20 @@ Change = NodeChange | TopologyChange | PodChange | ClaimChange | DeviceChange
 
 
 class Plugin(Generic[State]):
-    """One point of view on where a pod may and should go.
+    """The base class of scheduler plugins, which filter and score nodes for a pod.
 
-    A plug-in overrides `pre_enqueue`, `filter` or `score`; the last two read what `prepare` has
-    worked out.
+    A plugin overrides `pre_enqueue`, `filter` or `score`. The last two read the state that
+    `prepare` has computed.
     """
 
     name: ClassVar[str]
-    """As a KubeSchedulerConfiguration has it."""
+    """The plugin's name in a KubeSchedulerConfiguration."""
     across_nodes: ClassVar[bool] = False
-    """Whether `prepare` depends on the pods that nodes have."""
+    """Whether `prepare` depends on the pods that are on the nodes."""
     helped_by_preemption: ClassVar[bool] = True
     """Whether a node that `filter` rejects may be accepted once it has fewer pods."""
     unresolvable: ClassVar[frozenset[str]] = frozenset()
-    """The reasons that fewer pods do not remove, even so."""
+    """The rejection reasons that preemption cannot fix, even if `helped_by_preemption` is true."""
 
     @property
     def can_filter(self) -> bool:
@@ -83,18 +87,19 @@ class Plugin(Generic[State]):
         return True
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> State | None:
-        """What is worked out once for all nodes; None: the plug-in does not concern this pod.
+        """Compute the state shared by all nodes, or return None if the plugin does not concern the
+        pod.
 
         Raises PodRejected.
         """
         raise NotImplementedError
 
     def spans_nodes(self, state: State) -> bool:
-        """Whether what it says of one node depends, for this pod, on the pods of others."""
+        """Whether, for this pod, the result for one node depends on the pods of other nodes."""
         return self.across_nodes
 
     def filter(self, state: State, node: NodeInfo) -> Sequence[str]:
-        """The reasons against the node, in upstream's words; none: the pod may run there."""
+        """Return upstream's reasons for rejecting the node; empty if the pod may run there."""
         return ACCEPTED
 
     def is_too_large(self, pod: PodInfo, node: NodeInfo) -> bool:
@@ -102,11 +107,13 @@ class Plugin(Generic[State]):
         return False
 
     def score(self, state: State, nodes: Sequence[NodeInfo]) -> list[float] | None:
-        """Points for each node, 0 to 100, the more the better; None: all are alike."""
+        """Return a score from 0 to 100 for each node, higher being better; None if all are
+        equal.
+        """
         return None
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        """Whether `pod`, which the plug-in has rejected, may be accepted after this change."""
+        """Whether this change may make the plugin accept `pod`, which it has rejected."""
         if not isinstance(change, NodeChange):
             return False
         try:
@@ -117,7 +124,9 @@ class Plugin(Generic[State]):
 
 
 def fewest_is_best(counts: Sequence[float]) -> list[float] | None:
-    """Points for counts of what is unwanted, in proportion to the highest."""
+    """Convert counts of something unwanted to scores, relative to the highest; None if all are
+    equal.
+    """
     most = max(counts)
     if min(counts) == most:
         return None
@@ -125,7 +134,7 @@ def fewest_is_best(counts: Sequence[float]) -> list[float] | None:
 
 
 def score_by_usage(nodes: Sequence[NodeInfo], score: Callable[[NodeInfo], float]) -> list[float]:
-    """For a score that depends on `NodeInfo.usage` alone: once for all nodes that are alike."""
+    """Score nodes by a function of `NodeInfo.usage` alone, calling it once per distinct usage."""
     usages = [node.usage for node in nodes]
     points = {usage: score(node) for usage, node in dict(zip(usages, nodes, strict=True)).items()}
     return [points[usage] for usage in usages]

@@ -1,7 +1,8 @@
-"""How evenly pods lie over the values of a node label: nodes, zones, whatever is labelled.
+"""The PodTopologySpread plugin, which spreads pods evenly over nodes, zones or any node label.
 
-A pod that says nothing about it is kept apart from those of the same owner, by node and by zone,
-so that losing one loses few of them.
+A pod without constraints is spread apart from the pods of the same owner, by node and by zone, so
+that losing one node or zone loses few of them.
+
 Source: the Kubernetes document "Pod Topology Spread Constraints".
 """
 
@@ -44,12 +45,14 @@ DEFAULTS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class _Counted(PodQuery):
-    """The pods that one constraint of a pod is about, on the nodes that its policies include."""
+    """A query for the pods that a spread constraint counts, on the nodes that its policies
+    include.
+    """
 
     namespace: str
     selector: LabelSelector | None
     group: object
-    """Counts where there is no selector."""
+    """The pod group to count if there is no selector."""
     needed_labels: Sequence[str]
     nodes: NodeSelection | None
     tolerations: Sequence[Toleration] | None
@@ -94,7 +97,7 @@ class _Counted(PodQuery):
 
 @dataclass(frozen=True, slots=True)
 class Domains:
-    """For one required constraint: how many matching pods each value of the node label has."""
+    """The number of matching pods in each topology domain, for one required spread constraint."""
 
     constraint: SpreadConstraint
     counts: Mapping[str, int]
@@ -105,7 +108,7 @@ class Domains:
 
 @dataclass(frozen=True, slots=True)
 class Spread:
-    """What matters of all other pods for one pod."""
+    """The topology spread state of one pod: its required and preferred constraints, with counts."""
 
     pod: PodInfo
     required: tuple[Domains, ...]
@@ -170,7 +173,9 @@ class PodTopologySpread(Plugin[Spread]):
         ]
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        """Any node may help; of the pods, those that are counted."""
+        """Wake the pod on any node change, or on a change of a pod that its required constraints
+        count.
+        """
         if isinstance(change, NodeChange | TopologyChange):
             return True
         if not isinstance(change, PodChange):
@@ -193,7 +198,9 @@ def _domains(
 
 
 def _costs(state: Spread, constraint: SpreadConstraint, nodes: Sequence[NodeInfo]) -> list[float]:
-    """Of each node's domain: the more domains there are, the more a pod counts."""
+    """Return each node's cost, from the matching pods in its domain. More domains give more
+    weight.
+    """
     query, base = _Counted.by(state.pod, constraint), constraint.max_skew - 1
     if constraint.topology_key == HOSTNAME:
         weight = math.log(len(nodes) + 2)

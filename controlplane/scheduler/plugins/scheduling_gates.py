@@ -1,4 +1,4 @@
-"""A pod with scheduling gates is not even looked at until the last one is removed."""
+"""The SchedulingGates plugin, which keeps a pod out of the queue until its last gate is removed."""
 
 from podling.controlplane.scheduler.plugins.plugin import Plugin
 from podling.controlplane.scheduler.pod_info import PodInfo

@@ -1,4 +1,6 @@
-"""Taints keep pods away that do not tolerate them; soft ones cost points."""
+"""The TaintToleration plugin: untolerated taints reject a node, or lower its score if they are
+soft.
+"""
 
 from collections.abc import Sequence
 from typing import Final
@@ -10,7 +12,9 @@ from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects.node_selection import NO_EXECUTE, NO_SCHEDULE, tolerates
 
 UNTOLERATED: Final = "node(s) had untolerated taint(s)"
-"""Does not name them: who may read a pod may not be allowed to read nodes."""
+"""The message omits the taints, because a user who may read the pod may not be allowed to read
+nodes.
+"""
 
 
 class TaintToleration(Plugin[PodInfo]):

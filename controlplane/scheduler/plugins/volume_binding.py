@@ -1,8 +1,10 @@
-"""May a pod's claims have their volumes on this node? Pure; texts are upstream's.
+"""The VolumeBinding plugin, which checks that a pod's claims can have their volumes on a node.
 
-claim is bound                          the node must reach its volume
-claim of a class that binds at once     the pod waits until that is done
-claim that waits for its consumer       a free volume that the node reaches, or a new one
+    bound claim                             the node must be able to reach its volume
+    unbound claim of an Immediate class     the pod waits until the claim is bound
+    claim that waits for its consumer       needs a free volume that the node reaches, or a new one
+
+It is pure, and the messages are upstream's.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -39,12 +41,12 @@ class UnboundClaim:
 
 @dataclass(frozen=True, slots=True)
 class PodVolumes:
-    """What one pod claims, worked out once for all nodes."""
+    """The state of one pod's PersistentVolumeClaims, computed once for all nodes."""
 
     refusal: str = ""
-    """Why the pod has to wait, whatever the node; empty if it has not."""
+    """The reason why the pod cannot be scheduled on any node; empty if there is none."""
     bound: tuple[Object | None, ...] = ()
-    """The volumes of its bound claims; None: there is none of that name."""
+    """The volumes of the pod's bound claims, with None for a volume that does not exist."""
     unbound: tuple[UnboundClaim, ...] = ()
 
 
@@ -53,12 +55,12 @@ NO_VOLUMES: Final = PodVolumes()
 
 @dataclass(frozen=True, slots=True)
 class Bindings:
-    """What has to be written before a pod can be given to its node."""
+    """The volume bindings and provisioning that must happen before a pod is bound to its node."""
 
     static: tuple[tuple[Object, Object], ...]
-    """Volumes and the claims that get them."""
+    """Pairs of an existing volume and the claim to bind it to."""
     provisioned: tuple[Object, ...]
-    """Claims for which a volume is made, with the node in mind."""
+    """The claims that need a volume provisioned for the node."""
 
 
 def prefilter(
@@ -68,7 +70,9 @@ def prefilter(
     free: Callable[[Object], Iterable[Object]],
     classes: Mapping[str, Object],
 ) -> PodVolumes:
-    """`free`: the volumes that a claim might get."""
+    """Sort a pod's claims into bound and unbound ones. `free` returns the volumes a claim might
+    get.
+    """
     bound: list[Object | None] = []
     unbound = []
     for wanted in dict.fromkeys(pod.claims):
@@ -89,7 +93,9 @@ def prefilter(
 
 
 def _candidates(claim: Object, found: Iterable[Object]) -> tuple[Object, ...]:
-    """The claim will be bound to what is reserved for it, wherever its pod goes."""
+    """Return the volume reserved for the claim, which it gets on any node, or else the free
+    volumes.
+    """
     free: list[Object] = []
     for volume in found:
         if not volumes.belongs_to(volume, claim):
@@ -117,7 +123,9 @@ def _refusal(pod: PodInfo, name: str, ephemeral: bool, claim: Object | None) -> 
 
 
 def filter_reasons(pod_volumes: PodVolumes, node: NodeFacts) -> list[str]:
-    """The reasons against the node, none if the pod can have all its volumes there."""
+    """Return the reasons for rejecting the node; empty if the pod can have all its volumes
+    there.
+    """
     reasons = []
     if None in pod_volumes.bound:
         reasons.append(NO_VOLUME)
@@ -129,7 +137,9 @@ def filter_reasons(pod_volumes: PodVolumes, node: NodeFacts) -> list[str]:
 
 
 def plan(pod_volumes: PodVolumes, node: NodeFacts) -> Bindings | None:
-    """How the unbound claims get their volumes on this node; None if one cannot."""
+    """Return the bindings that give every unbound claim a volume on this node, or None if one gets
+    none.
+    """
     static, provisioned = [], []
     taken: set[str] = set()
     for wanted in sorted(pod_volumes.unbound, key=lambda one: volumes.requested(one.claim)):
@@ -156,7 +166,9 @@ def _within_reach(node: NodeFacts, wanted: UnboundClaim) -> list[Object]:
 
 
 def _can_provision(wanted: UnboundClaim, node: NodeFacts) -> bool:
-    """Not in place of a volume that is reserved for the claim, but lies elsewhere."""
+    """Whether the claim's class can provision a volume for this node. Never if one is reserved for
+    it.
+    """
     if any(volumes.belongs_to(volume, wanted.claim) for volume in wanted.candidates):
         return False
     if wanted.storage_class["provisioner"] == volumes.NO_PROVISIONER:
@@ -176,7 +188,7 @@ class VolumeBinding(Plugin[PodVolumes]):
     helped_by_preemption = False
 
     def __init__(self, volumes_of: Callable[[PodInfo], PodVolumes]) -> None:
-        """`volumes_of` a pod: what it claims, as things are."""
+        """`volumes_of` returns the current state of a pod's claims."""
         self._volumes_of = volumes_of
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> PodVolumes | None:

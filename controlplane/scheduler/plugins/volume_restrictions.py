@@ -1,4 +1,4 @@
-"""A claim with the access mode ReadWriteOncePod is for one pod at a time, on whichever node."""
+"""The VolumeRestrictions plugin, which allows only one pod at a time per ReadWriteOncePod claim."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -42,7 +42,9 @@ class VolumeRestrictions(Plugin[bool]):
         self._get = get
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> bool | None:
-        """Whether another pod has such a claim."""
+        """Return whether another pod uses one of this pod's ReadWriteOncePod claims; None if it has
+        none.
+        """
         exclusive = pod.claims and frozenset(filter(self._is_exclusive, pod.claim_keys))
         return any(snapshot.count(_Users("", exclusive)).values()) if exclusive else None
 

@@ -1,4 +1,4 @@
-"""A volume that is labelled with a zone or a region is of use only on the nodes there."""
+"""The VolumeZone plugin, which keeps a pod in the zones and regions that label its volumes."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -20,7 +20,7 @@ from podling.kube.objects.node_selection import TOPOLOGY_LABELS
 NO_ZONE: Final = "node(s) had no available volume zone"
 
 Zones = list[tuple[str, list[str]]]
-"""Labels, each with the values that one volume allows."""
+"""Topology labels, each with the values that one volume allows."""
 
 
 class VolumeZone(Plugin[Zones]):
@@ -42,7 +42,9 @@ class VolumeZone(Plugin[Zones]):
         return zones or None
 
     def filter(self, state: Zones, node: NodeInfo) -> Sequence[str]:
-        """A node without these labels is taken to be of a cluster with one zone."""
+        """Reject a node in another zone. One without topology labels counts as in a single-zone
+        cluster.
+        """
         labels = node.facts.labels
         elsewhere = any(labels.get(label) not in values for label, values in state)
         return (NO_ZONE,) if elsewhere and labels.keys() & TOPOLOGY_LABELS else ACCEPTED
