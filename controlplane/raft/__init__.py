@@ -1,19 +1,18 @@
-"""Raft consensus as a machine without I/O.
+"""Raft consensus as a state machine without I/O.
 
-It takes ticks, messages and proposals (commands, and changes of membership), and says what to
-persist, send and apply. It imports no clock, rng, socket, disk or event loop: rng come in through
-the constructor, time is a count of ticks, and everything it wants done comes out as one value, a
-`Ready`.
+It takes ticks, messages and proposals (commands and membership changes), and returns what to
+persist, send and apply. It imports no clock, rng, socket, disk or event loop: the rng comes in
+through the constructor, time is a count of ticks, and all output comes out as one value, a `Ready`.
 
-The driver's duties (`rawnode.Ready` has the details):
+The driver must do the following (`rawnode.Ready` has the details):
 
-1. Send `ready.messages` at once.
+1. Send `ready.messages` immediately.
 2. Write `ready.snapshot`, then `ready.entries` and `ready.hard_state`, in the order in which the
-   Readies came; when that is on disk, send `ready.messages_after_persist` and call
+   Readies came. When that is on disk, send `ready.messages_after_persist` and call
    `persisted(ready.number)`. Later Readies may be taken and sent meanwhile, so that a leader
    replicates while it writes.
 3. Restore `ready.snapshot` into the state machine, then apply `ready.committed`.
-4. Call `advance(ready)`, and go on until `ready()` is None.
+4. Call `advance(ready)`, and repeat until `ready()` is None.
 
     while (ready := node.ready()) is not None:
         transport.send(ready.messages)
@@ -22,6 +21,6 @@ The driver's duties (`rawnode.Ready` has the details):
             state_machine.apply(entry)
         node.advance(ready)
 
-Raft paper: "In Search of an Understandable Consensus Algorithm (Extended Version)"; thesis:
-"Consensus: Bridging Theory and Practice"; both by D. Ongaro.
+"Raft paper" means "In Search of an Understandable Consensus Algorithm (Extended Version)", and
+"thesis" means "Consensus: Bridging Theory and Practice", both by D. Ongaro.
 """

@@ -5,33 +5,41 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Config:
-    """The parameters of one member. Durations are in ticks."""
+    """The Raft parameters of one member. Durations are in ticks."""
 
     member_id: int
-    """This member; not zero."""
+    """This member's ID, which must not be zero."""
     election_ticks: int = 40
-    """A follower that hears nothing for this long, plus up to half as much by rng, campaigns: a
-    vote takes milliseconds, so more spread would only cost time. A leader that hears no majority
-    for this long steps down. Ten times `heartbeat_ticks` is usual."""
+    """The election timeout, usually ten times `heartbeat_ticks`.
+
+    A follower campaigns after hearing nothing for this long, plus a random extra of up to half as
+    much; a vote takes milliseconds, so more spread would only cost time. A leader steps down after
+    hearing from no majority for this long.
+    """
     heartbeat_ticks: int = 4
     """The interval between a leader's heartbeats."""
     max_append_bytes: int = 1024 * 1024
-    """Entries in one message, unless a single entry is larger. Small enough to keep heartbeats from
-    waiting behind it, large enough to make messages few."""
+    """Most entry bytes in one message, unless a single entry is larger. Small enough that
+    heartbeats do not wait behind it, and large enough to keep messages few.
+    """
     max_inflight_messages: int = 256
-    """Append messages sent to a follower and not yet answered."""
+    """Most append messages that may be sent to a follower without a response."""
     max_inflight_bytes: int = 8 * 1024 * 1024
-    """The same for the sum of their entries."""
+    """Most entry bytes that may be sent to a follower without a response."""
     max_uncommitted_bytes: int = 64 * 1024 * 1024
-    """Entries of its own term that a leader holds and no majority has; more proposals are refused.
-    A single proposal is taken whatever its size if nothing else is uncommitted."""
+    """Most uncommitted bytes of its own term that a leader holds before it refuses proposals. A
+    single proposal of any size is accepted if nothing else is uncommitted.
+    """
     max_learner_lag: int = 1000
-    """Entries of the log that a learner may lack when it is made a voter: what it gets in less time
-    than an election takes."""
+    """Most entries that a learner may be behind when it is promoted to voter. It can catch up on
+    this many in less time than an election takes.
+    """
     max_committed_bytes: int = 1024 * 1024
-    """Entries handed out to be applied at a time, unless a single entry is larger."""
+    """Most entry bytes handed out to be applied at a time, unless a single entry is larger."""
     max_committed_entries: int = 256
-    """The same as a count, so that applying does not hold up the event loop for long."""
+    """Most entries handed out to be applied at a time, so that applying does not block the event
+    loop.
+    """
 
     def __post_init__(self) -> None:
         if self.member_id <= 0:

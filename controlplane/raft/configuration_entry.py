@@ -1,9 +1,9 @@
-"""A configuration as bytes: the data of a CONFIGURATION entry, and part of a snapshot's name. Pure.
+"""Encodes a Raft configuration as bytes, for CONFIGURATION entries and snapshot metadata. Pure.
 
-    version  counts of voters, outgoing, learners  length of context  member ids, sorted  context
+    version  counts of voters, outgoing, learners  length of context  member IDs, sorted  context
     1 byte   2 bytes each                          4 bytes            8 bytes each
 
-All little-endian. What has another version than this program knows is refused by name.
+All numbers are little-endian. An unknown version is refused with an error that names it.
 """
 
 import struct
@@ -18,11 +18,11 @@ _HEAD = struct.Struct("<BHHHI")
 
 
 class UnknownConfiguration(ValueError):
-    """Bytes that are no configuration, or one that a newer program wrote."""
+    """The bytes are not a valid configuration, or were written by a newer release."""
 
 
 def encode(configuration: Configuration) -> bytes:
-    """The same bytes for equal configurations, everywhere."""
+    """Encode a configuration. Equal configurations give the same bytes on every member."""
     groups = [configuration.voters, configuration.outgoing, configuration.learners]
     members = [member for group in groups for member in sorted(group)]
     head = _HEAD.pack(VERSION, *map(len, groups), len(configuration.context))
@@ -30,7 +30,7 @@ def encode(configuration: Configuration) -> bytes:
 
 
 def decode(data: bytes) -> Configuration:
-    """Raises UnknownConfiguration."""
+    """Decode a configuration. Raises UnknownConfiguration."""
     try:
         version, *counts, length = _HEAD.unpack_from(data)
         if version != VERSION:
@@ -51,7 +51,9 @@ def decode(data: bytes) -> Configuration:
 def read_groups(
     data: bytes, at: int, counts: Sequence[int]
 ) -> tuple[frozenset[int], frozenset[int], frozenset[int]]:
-    """Voters, outgoing and learners: this many ids of each begin at `at`. Raises struct.error."""
+    """Read the voter, outgoing and learner IDs at offset `at`, given their counts. Raises
+    struct.error.
+    """
     members = iter(struct.unpack_from(f"<{sum(counts)}Q", data, at))
     voters, outgoing, learners = (frozenset(islice(members, count)) for count in counts)
     return voters, outgoing, learners

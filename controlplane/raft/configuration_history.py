@@ -1,7 +1,7 @@
-"""Which configuration was in force at which point of a log.
+"""Tracks the Raft configuration that is in force at each index of the log.
 
-A configuration is in force from the entry that holds it on, committed or not, and when that entry
-is overwritten the one before it is in force again (Raft paper, section 6; thesis 4.1).
+A configuration is in force from its entry on, whether committed or not. If that entry is
+overwritten, the previous one is in force again (Raft paper, section 6; thesis 4.1).
 """
 
 from collections.abc import Iterable
@@ -12,25 +12,32 @@ from podling.controlplane.raft.quorum import Configuration
 
 
 class ConfigurationHistory:
-    """Follows the log through every append, truncation and compaction."""
+    """The configurations in the log, kept current through every append, truncation and
+    compaction.
+    """
 
     def __init__(self, snapshot: SnapshotMeta, entries: Iterable[Entry]) -> None:
-        """Raises UnknownConfiguration, as `append` does."""
+        """Start from a snapshot and the entries after it. Raises UnknownConfiguration, as `append`
+        does.
+        """
         self._items = [(snapshot.index, snapshot.configuration)]
-        """(index of its entry, configuration), from the newest snapshot's on."""
+        """Pairs of (entry index, configuration), starting with the newest snapshot's."""
         self.latest = snapshot.configuration
-        """The one in force."""
+        """The configuration that is in force."""
         self.append(entry for entry in entries if entry.index > snapshot.index)
 
     @property
     def latest_index(self) -> int:
-        """Index of its entry; it may change no more if that is committed."""
+        """The index of the latest configuration's entry. It is final once that index is
+        committed.
+        """
         return self._items[-1][0]
 
     def decided_by(self, member: int) -> int:
-        """The index of the latest, if only `member` voted in the one before it; 0 otherwise.
+        """Return the latest configuration's index if `member` was the only voter before it, or else
+        0.
 
-        A joint configuration has to be decided by its own voters too.
+        It is also 0 for a joint configuration, which its own voters must decide too.
         """
         if len(self._items) < 2 or self.latest.outgoing:
             return 0
@@ -44,13 +51,17 @@ class ConfigurationHistory:
                 self._items.append((entry.index, self.latest))
 
     def cut(self, index: int) -> None:
-        """The entries from `index` on, none of them committed, are gone."""
+        """Drop the configurations of the uncommitted entries from `index` on, which were
+        truncated.
+        """
         while self._items[-1][0] >= index:
             self._items.pop()
         self.latest = self._items[-1][1]
 
     def at(self, index: int) -> Configuration:
-        """The one in force at `index`, which no snapshot lies beyond."""
+        """Return the configuration in force at `index`, which must not be before the newest
+        snapshot.
+        """
         return next(item for start, item in reversed(self._items) if start <= index)
 
     def forget_before(self, index: int) -> None:

@@ -1,4 +1,4 @@
-"""What happens on a tick and on a message: the checks on terms, then a table of handlers."""
+"""Dispatches Raft ticks and messages: checks the message's term, then calls its role's handler."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -28,7 +28,7 @@ Handler = Callable[[Raft, Any], None]
 
 
 def tick(raft: Raft) -> None:
-    """One tick of time has passed."""
+    """Advance the member's timers by one tick."""
     if raft.role is Role.LEADER:
         election.tick_leader(raft)
     else:
@@ -36,7 +36,7 @@ def tick(raft: Raft) -> None:
 
 
 def step(raft: Raft, message: Message) -> None:
-    """Take one message."""
+    """Process one message from a peer."""
     if message.term > raft.term and not _enter_higher_term(raft, message):
         return
     if message.term < raft.term:
@@ -50,9 +50,9 @@ def step(raft: Raft, message: Message) -> None:
 
 
 def _enter_higher_term(raft: Raft, message: Message) -> bool:
-    """Follow a higher term, if the message gives reason to; False to ignore the message.
+    """Move to a message's higher term if it warrants that; return False if it should be ignored.
 
-    A pre-vote and its granting speak of a term that no member has entered yet.
+    A pre-vote request, and a response that grants it, carry a term that no member has entered yet.
     """
     if isinstance(message, VoteRequest):
         if election.in_lease(raft, message):
@@ -70,7 +70,9 @@ def _enter_higher_term(raft: Raft, message: Message) -> bool:
 
 
 def _reject_stale_term(raft: Raft, message: Message) -> None:
-    """The sender is behind. Reply if it would not learn the new term otherwise."""
+    """Drop a message from an older term, and reply if its sender would not otherwise learn the new
+    one.
+    """
     if isinstance(message, FROM_LEADER):
         # A leader that every follower ignores must find out that there is a higher term.
         raft.send(HeartbeatResponse(raft.id, message.sender, raft.term))
@@ -126,4 +128,4 @@ HANDLERS: Mapping[Role, Mapping[type[Message], Handler]] = {
     Role.CANDIDATE: _CANDIDATE,
     Role.LEADER: _LEADER,
 }
-"""What is not in the table of a role does not concern it, and is dropped."""
+"""The message handlers of each role. A message without a handler in the current role is dropped."""

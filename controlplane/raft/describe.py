@@ -1,11 +1,11 @@
-"""Text for people: messages, Readies, status and logs, one fact a word.
+"""Formats Raft messages, Readies, status and logs as compact text for people.
 
-Used by log lines, scenario files and the dump command, so that all speak alike:
+Log lines, scenario files and the dump command all use this format:
 
     1->2 AppendRequest term=1 previous=1/0 commit=0 entries=[1/2 noop, 1/3 "a"]
 
-`1/2` is term 1, index 2. Commands are shown where they are text, as those of scenario files are; of
-others it is said how long they are, since log lines must not have values and passwords in them.
+`1/2` means term 1, index 2. Commands are shown if they are printable text, as in scenario files.
+For others only the length is shown, since log lines must not contain values and passwords.
 """
 
 from collections.abc import Iterable
@@ -56,7 +56,7 @@ def entries(items: Iterable[Entry]) -> str:
 
 
 def text(data: bytes) -> str:
-    """At most 40 bytes of what is text, quoted; only the length of what is not."""
+    """Return up to 40 bytes of printable data in quotes, or only the length of other data."""
     if not data.isascii() or not data.decode("ascii").isprintable():
         return f"({len(data)} bytes)"
     shown = data[:40].decode("ascii")
@@ -105,7 +105,9 @@ def message(item: Message) -> str:
 
 
 def _other_fields(item: Message) -> Iterable[str]:
-    """Flags by name when set, numbers as name=value unless zero; commands are only counted."""
+    """Yield a message's other fields: set flags by name, nonzero numbers as name=value, commands
+    counted.
+    """
     for field in fields(item):
         value = getattr(item, field.name)
         if field.name in _ADDRESSING or value in (False, 0):
@@ -123,7 +125,7 @@ def _other_fields(item: Message) -> Iterable[str]:
 
 
 def ready(item: Ready) -> str:
-    """Several lines, in the order in which a driver acts on them."""
+    """Describe a Ready in several lines, in the order in which a driver acts on it."""
     lines = [f"ready {item.number}: {item.role.value} term={item.term} leader={item.leader}"]
     lines += [f"  send {message(each)}" for each in item.messages]
     if item.snapshot is not None:
@@ -143,7 +145,7 @@ def ready(item: Ready) -> str:
 
 
 def status(node: RawNode) -> str:
-    """One line for the member, and if it leads one for each follower."""
+    """Describe a member in one line, plus one line for each follower if it is the leader."""
     raft = node.raft
     lines = [
         f"{raft.id}: {raft.role.value} term={raft.term} vote={raft.vote} leader={raft.leader} "

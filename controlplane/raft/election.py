@@ -14,7 +14,7 @@ from podling.controlplane.raft.state import Raft, Role
 
 
 def tick(raft: Raft) -> None:
-    """A tick of any member but the leader."""
+    """Advance the election timer of a follower or candidate, and campaign if it has expired."""
     raft.election_elapsed += 1
     if raft.election_elapsed >= raft.election_timeout:
         if raft.can_campaign:
@@ -25,9 +25,9 @@ def tick(raft: Raft) -> None:
 
 
 def campaign(raft: Raft, *, pre: bool = True, force: bool = False) -> None:
-    """Stand for election; with `pre` only after a majority says that it would vote.
+    """Start an election; with `pre`, only after a pre-vote shows that a majority would vote.
 
-    `force` makes voters ignore their leader's lease: that leader requested the transfer.
+    `force` makes voters ignore their leader's lease, because that leader requested the transfer.
     """
     if raft.role is Role.LEADER or not raft.can_campaign:
         return
@@ -87,7 +87,7 @@ def handle_vote_response(raft: Raft, response: VoteResponse) -> None:
 
 
 def tick_leader(raft: Raft) -> None:
-    """A tick of the leader: heartbeats, and stepping down without a quorum (thesis 6.2)."""
+    """Advance the leader's timers: send heartbeats, and step down without a quorum (thesis 6.2)."""
     raft.heartbeat_elapsed += 1
     raft.election_elapsed += 1
     if raft.election_elapsed >= raft.config.election_ticks:
@@ -128,7 +128,7 @@ def handle_transfer_request(raft: Raft, request: TransferRequest) -> None:
 
 
 def resign(raft: Raft) -> None:
-    """LEADER: lead no more, and ask the best of the voters to stand for election at once."""
+    """LEADER: step down, and ask the most up-to-date voter to start an election immediately."""
     successor = _most_up_to_date_voter(raft)
     if successor != NONE and raft.progress[successor].state is State.REPLICATE:
         raft.send(TimeoutNow(raft.id, successor, raft.term))

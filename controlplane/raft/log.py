@@ -1,4 +1,4 @@
-"""The replicated log of one member, as far as it is in memory.
+"""The in-memory part of one member's replicated log.
 
 Worked example: everything up to 4 compacted away, entries 5 to 9 held.
 
@@ -26,37 +26,46 @@ from podling.controlplane.raft.storage import StoredState
 
 
 class Compacted(Exception):
-    """The wanted entries are no longer in the log."""
+    """The requested entries have been compacted out of the log."""
 
 
 class EntriesLost(AssertionError):
-    """Entries that this member had acknowledged are gone; says what to do. No defect of ours."""
+    """Entries that this member had acknowledged are missing from its disk.
+
+    This is not a bug in Podling. The message tells the operator what to do.
+    """
 
 
 @dataclass(slots=True)
 class _Write:
-    """Entries given to the driver, not yet reported to be on disk."""
+    """A batch of entries given to the driver that it has not yet reported as on disk."""
 
     number: int
     last_index: int
-    """Lowered when entries of this write are overwritten: what is on disk then is not the log."""
+    """The last index written. It is lowered if entries of this write are overwritten meanwhile."""
 
 
 class RaftLog:
-    """Entries, and how far each thing that is done with them has come."""
+    """The log entries in memory, and the indexes up to which they are stable, committed and
+    applied.
+    """
 
     def __init__(self, stored: StoredState) -> None:
         self.snapshot = stored.snapshot
         """The newest snapshot that exists; never older than the base."""
         self.pending_snapshot: SnapshotMeta | None = None
-        """A leader's snapshot taken into the log and not yet handed to the driver."""
+        """A snapshot from the leader that replaced the log and has not been handed to the driver
+        yet.
+        """
         self._load(stored)
         self.configurations = ConfigurationHistory(stored.snapshot, self._entries)
-        """Who the members are, as this log says."""
+        """The cluster's membership configurations according to this log."""
         self.committed = max(self.snapshot.index, min(stored.hard_state.commit, self.last_index))
         self.applied = self.snapshot.index
         self.applying = self.applied
-        """Handed out to be applied; `applied` follows when the driver says so."""
+        """The last index handed out to be applied. `applied` follows when the driver reports
+        back.
+        """
         self.stable = self.in_progress = self.last_index
         self._writes: deque[_Write] = deque()
 
@@ -92,7 +101,9 @@ class RaftLog:
         return self._entries[-1].term if self._entries else self._base_term
 
     def term(self, index: int) -> int | None:
-        """Term of the entry at `index`; None if it is compacted away or not there yet."""
+        """Return the term of the entry at `index`; None if it is compacted or does not exist
+        yet.
+        """
         if index == self._base_index:
             return self._base_term
         if self._base_index < index <= self.last_index:
@@ -103,14 +114,16 @@ class RaftLog:
         return self.term(index) == term
 
     def is_up_to_date(self, last_index: int, last_term: int) -> bool:
-        """Whether a log that ends there is at least as up-to-date as this (paper, 5.4.1)."""
+        """Whether a log ending at this index and term is at least as up-to-date as ours (paper,
+        5.4.1).
+        """
         return (last_term, last_index) >= (self.last_term, self.last_index)
 
     def find_conflict_by_term(self, index: int, term: int) -> tuple[int, int]:
-        """The last index up to `index` whose term is at most `term`, and its term.
+        """Return the last index up to `index` whose term is at most `term`, and that entry's term.
 
-        A log in which (index, term) was found cannot agree with this one beyond it, so that a whole
-        term is skipped in one round trip (paper, section 5.3, end).
+        A log that has (index, term) cannot match this one beyond that point, so a whole term is
+        skipped in one round trip (paper, end of section 5.3).
         """
         index = min(index, self.last_index)
         if index <= self._base_index:
@@ -122,9 +135,10 @@ class RaftLog:
         return index, self.term(index) or 0
 
     def slice(self, first: int, max_bytes: int, *, through: int | None = None) -> tuple[Entry, ...]:
-        """Entries from `first` on, at least one if there is one, up to `max_bytes` in all.
+        """Return entries from `first` on, up to `max_bytes` in total, but at least one if any
+        exists.
 
-        Raises Compacted if `first` is no longer there.
+        Raises Compacted if `first` is no longer in the log.
         """
         if first <= self._base_index:
             raise Compacted(first)
@@ -141,10 +155,10 @@ class RaftLog:
     def maybe_append(
         self, previous_index: int, previous_term: int, entries: Sequence[Entry]
     ) -> int | None:
-        """Take what a leader sent; return the last index that now agrees with it.
+        """Append entries from a leader, and return the last index that now matches its log.
 
-        None if this log has no entry (previous_index, previous_term). Entries that are already
-        there stay; at the first that differs, it and all that follow are replaced.
+        Returns None if this log has no entry (previous_index, previous_term). Entries that are
+        already present stay. The first one that conflicts is replaced, with all that follow it.
         """
         if not self.matches(previous_index, previous_term):
             if previous_index >= self._base_index:
@@ -175,7 +189,7 @@ class RaftLog:
             write.last_index = min(write.last_index, index - 1)
 
     def commit_to(self, index: int) -> bool:
-        """Raise the commit index to `index`; whether that changed it."""
+        """Raise the commit index to `index`, and return whether it changed."""
         if index <= self.committed:
             return False
         if index > self.last_index:
@@ -197,7 +211,9 @@ class RaftLog:
         self.committed = self.applied = self.applying = self.in_progress = snapshot.index
 
     def next_unstable_entries(self, number: int) -> tuple[Entry, ...]:
-        """Entries to be written now, as write `number`; `written` says when they are."""
+        """Return the entries to write now as write `number`. Call `written` once they are on
+        disk.
+        """
         entries = self._entries[self.in_progress - self._base_index :]
         if entries or self.pending_snapshot is not None:
             self.in_progress = self.last_index
@@ -206,7 +222,9 @@ class RaftLog:
         return tuple(entries)
 
     def written(self, number: int) -> bool:
-        """Write `number` and all before it are on disk; whether `stable` changed."""
+        """Record that write `number` and all earlier ones are on disk; return whether `stable`
+        changed.
+        """
         before = self.stable
         while self._writes and self._writes[0].number <= number:
             self.stable = max(self.stable, self._writes.popleft().last_index)
@@ -220,13 +238,15 @@ class RaftLog:
         return self.slice(self.applying + 1, max_bytes, through=through)
 
     def saved(self, snapshot: SnapshotMeta) -> None:
-        """A snapshot of this member's own state exists."""
+        """Record that a snapshot of this member's own state has been saved."""
         if snapshot.index > self.snapshot.index:
             self.snapshot = snapshot
             self.configurations.forget_before(snapshot.index)
 
     def compact(self, index: int) -> None:
-        """Drop the entries up to `index`, which a snapshot covers. Older calls change nothing."""
+        """Drop the entries up to `index`, which a snapshot must cover. An older index has no
+        effect.
+        """
         if index <= self._base_index:
             return
         if index > min(self.snapshot.index, self.applied):
@@ -238,7 +258,7 @@ class RaftLog:
 
 
 def _limit(entries: list[Entry], max_bytes: int) -> tuple[Entry, ...]:
-    """As many of the first entries as fit, at least one."""
+    """Return as many leading entries as fit in `max_bytes`, but at least one."""
     if size_of(entries) <= max_bytes:
         return tuple(entries)
     for count, total in enumerate(accumulate(entry.size for entry in entries), start=0):

@@ -1,19 +1,19 @@
-"""Changes of membership (Raft paper, section 6; thesis, chapter 4).
+"""Raft membership changes (Raft paper, section 6; thesis, chapter 4).
 
 An entry holds the whole new configuration, and every member uses the newest one in its log. A
-change by one voter takes one entry, since any majority of the old voters meets any of the new. A
-change by more takes two: the first is a joint configuration, in which nothing is decided without a
-majority of the old voters and one of the new; when it is committed, the leader leaves it.
+change of one voter takes one entry, since any majority of the old voters overlaps any majority of
+the new. A larger change takes two. The first is a joint configuration, in which every decision
+needs a majority of both the old and the new voters; once it is committed, the leader leaves it.
 
-    {1,2,3} -> {1,2,3,4}                                  by one
-    {1,2,3} -> {3,4,5} outgoing {1,2,3} -> {3,4,5}        by more
+    {1,2,3} -> {1,2,3,4}                                  one voter
+    {1,2,3} -> {3,4,5} outgoing {1,2,3} -> {3,4,5}        several voters
 
-Only one change is under way at a time, and none before the leader has committed an entry of its
-term: without that, two leaders could each have one that the other does not know, and majorities
-that do not meet (the flaw of the thesis's section 4.1, found in 2015).
+Only one change is in progress at a time, and none before the leader has committed an entry of its
+own term. Otherwise two leaders could each have a change that the other does not know, with
+majorities that do not overlap (the flaw in section 4.1 of the thesis, found in 2015).
 
-A change goes on while leadership is transferred: the next leader has its entry, and leaves a joint
-configuration like the one before would have. New changes are refused until the transfer is done.
+A change continues across a leadership transfer: the next leader has its entry, and leaves a joint
+configuration as its predecessor would have. New changes are refused until the transfer is done.
 """
 
 from dataclasses import replace
@@ -35,7 +35,7 @@ from podling.controlplane.raft.state import Raft
 
 
 def change(raft: Raft, base: Configuration, proposed: Configuration) -> int:
-    """LEADER: append what leads from `base` to `proposed`; return the index of the entry.
+    """LEADER: append the first entry of a change from `base` to `proposed`, and return its index.
 
     Raises ProposalRefused, with nothing appended.
     """
@@ -69,7 +69,7 @@ def _check_free(raft: Raft) -> None:
 
 
 def _check_learners(raft: Raft, proposed: Configuration) -> None:
-    """A voter without the log would be one that cannot help to commit (thesis 4.2.1)."""
+    """Refuse to promote a learner that is too far behind to help commit entries (thesis 4.2.1)."""
     for learner in sorted(raft.configuration.learners & proposed.voters):
         progress = raft.progress[learner]
         lag = raft.log.last_index - progress.match_index
@@ -94,10 +94,10 @@ def _append(raft: Raft, data: bytes) -> int:
 
 
 def conclude(raft: Raft) -> None:
-    """LEADER: do what is due once a configuration is committed.
+    """LEADER: take the next step once a configuration is committed.
 
-    Leave a joint one; step down if this member has no vote in it (thesis 4.2.2), and let the best
-    of those who have stand for election at once.
+    Leave a joint configuration. If this member is no longer a voter, step down (thesis 4.2.2) and
+    ask the most up-to-date voter to start an election immediately.
     """
     configuration = raft.configuration
     if not configuration.outgoing and raft.id in configuration.voters:
@@ -113,7 +113,7 @@ def conclude(raft: Raft) -> None:
 
 
 def handle_propose_configuration(raft: Raft, message: ProposeConfiguration) -> None:
-    """LEADER: make the change that a follower passed on."""
+    """LEADER: make a membership change that a follower forwarded."""
     try:
         change(raft, message.base, message.proposed)
     except ProposalRefused as error:

@@ -1,6 +1,6 @@
-"""The data of the protocol: log entries, durable state, and what members say to each other.
+"""The data types of the Raft protocol: log entries, durable state, and messages between members.
 
-Every message has a sender, a receiver and the sender's term (Raft paper, figure 2); a pre-vote
+Every message has a sender, a receiver and the sender's term (Raft paper, figure 2). A pre-vote
 carries the term that its sender would campaign in.
 """
 
@@ -13,22 +13,24 @@ from typing import NamedTuple
 from podling.controlplane.raft.quorum import Configuration
 
 NONE = 0
-"""Stands for "no member": member ids are never zero."""
+"""The ID that stands for "no member". Real member IDs are never zero."""
 
 
 class EntryKind(IntEnum):
-    """What an entry means to the core; the values are on disk and on the wire."""
+    """The type of a log entry. The values are stored on disk and sent on the wire."""
 
     COMMAND = 1
-    """For the state machine."""
+    """A command for the state machine."""
     NOOP = 2
-    """A new leader's first entry: it commits what earlier terms left (Raft paper, section 8)."""
+    """A new leader's first entry, which commits the entries of earlier terms (Raft paper, section
+    8).
+    """
     CONFIGURATION = 3
-    """The members from here on, whole (`configuration_entry`)."""
+    """The complete membership from this entry on (see `configuration_entry`)."""
 
 
 class Entry(NamedTuple):
-    """One position of the replicated log. The same (index, term) is the same entry everywhere."""
+    """One entry of the replicated log. The same (index, term) is the same entry on every member."""
 
     index: int  # type: ignore[assignment]  # hides tuple.index, which is not used here
     term: int
@@ -37,50 +39,52 @@ class Entry(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Bytes it is counted as, in every bound on sizes."""
+        """The entry's size in bytes, as counted by every size limit."""
         return len(self.data) + ENTRY_OVERHEAD
 
 
 ENTRY_OVERHEAD = 24
-"""Bytes by which an encoded entry is larger than its data, roughly."""
+"""Approximate number of bytes by which an encoded entry is larger than its data."""
 
 _data = attrgetter("data")
 
 
 def size_of(entries: Sequence[Entry]) -> int:
-    """The sum of their sizes."""
+    """Return the total size of the entries in bytes."""
     return sum(map(len, map(_data, entries))) + ENTRY_OVERHEAD * len(entries)
 
 
 class Refusal(IntEnum):
-    """Why a leader, or a member without one, took nothing; the values are on the wire."""
+    """The reason why a proposal was refused. The values are sent on the wire."""
 
     NOT_NOW = 0
-    """No leader, one that is new or in a transfer, or too much that waits to be committed."""
+    """There is no leader, it is new or transferring leadership, or too much is uncommitted."""
     CHANGED = 1
-    """The configuration that the change was meant for is not in force any more."""
+    """The configuration that the change was based on is no longer in force."""
     PENDING = 2
     """Another change of membership is under way."""
     LEARNER_BEHIND = 3
-    """A learner that is to vote has not got (nearly) the whole log yet."""
+    """A learner to be promoted is still too far behind the leader's log."""
     INVALID = 4
-    """There can be no such configuration."""
+    """The proposed configuration is not valid."""
 
 
 @dataclass(frozen=True, slots=True)
 class HardState:
-    """What must be on disk before a member answers (Raft paper, figure 2: persistent state)."""
+    """The state that must be on disk before a member responds (Raft paper, figure 2)."""
 
     term: int = 0
     vote: int = NONE
     """Candidate voted for in `term`."""
     commit: int = 0
-    """A hint that saves waiting after a restart; safe to be too low, never waited for."""
+    """The commit index, as a hint that speeds up restarts. It may be too low, and is never waited
+    for.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class SnapshotMeta:
-    """Names a snapshot: the state after applying every entry up to and including `index`."""
+    """Identifies a snapshot: the state after applying every entry up to and including `index`."""
 
     index: int = 0
     term: int = 0
@@ -90,7 +94,7 @@ class SnapshotMeta:
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """What every message carries."""
+    """The base of all Raft messages, with the sender, the receiver and the sender's term."""
 
     sender: int
     to: int
@@ -105,7 +109,9 @@ class VoteRequest(Message):
     last_term: int
     pre: bool = False
     force: bool = False
-    """A leadership transfer, so the leader's lease does not count (thesis 3.10 and 4.2.3)."""
+    """Whether this is a leadership transfer, which overrides the leader's lease (thesis 3.10,
+    4.2.3).
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,32 +129,32 @@ class AppendRequest(Message):
     entries: tuple[Entry, ...]
     commit: int
     quiet: bool = False
-    """Only carries a commit index: the follower responds only to reject it."""
+    """Whether this only carries a commit index, so that the follower responds only to reject it."""
 
 
 @dataclass(frozen=True, slots=True)
 class AppendResponse(Message):
-    """The answer to AppendRequest and InstallSnapshot: durable up to `index`, or a rejection."""
+    """The response to AppendRequest and InstallSnapshot: durable up to `index`, or a rejection."""
 
     index: int
-    """Last entry known to match; for a rejection the `previous_index` that did not."""
+    """The last index known to match; in a rejection, the `previous_index` that did not match."""
     rejected: bool = False
     hint_index: int = 0
-    """Rejection: the last index at which the logs may agree, as the follower sees it."""
+    """In a rejection, the last index at which the follower thinks the logs may match."""
     hint_term: int = 0
-    """Its term there."""
+    """In a rejection, the follower's term at `hint_index`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Heartbeat(Message):
-    """Says that the leader is there; never carries entries."""
+    """A leader's heartbeat, which never carries entries."""
 
     commit: int
-    """Never above what the follower is known to have."""
+    """The commit index, capped at the last entry that the follower is known to have."""
     round: int = 0
-    """The newest round of read confirmation (`read_index`); echoed."""
+    """The latest round of ReadIndex confirmation, which the follower echoes."""
     quiet: bool = False
-    """No answer is needed."""
+    """Whether the follower may skip its response."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,10 +164,10 @@ class HeartbeatResponse(Message):
 
 @dataclass(frozen=True, slots=True)
 class InstallSnapshot(Message):
-    """A snapshot for a follower whose next entries are compacted away.
+    """A snapshot for a follower whose next entries have been compacted.
 
-    The core only names it; the driver streams the file, and steps this message into the receiving
-    core when the file is safe there.
+    The message only identifies the snapshot. The driver streams the file, and passes this message
+    to the receiving core once the file is safely on disk there.
     """
 
     snapshot: SnapshotMeta
@@ -181,30 +187,32 @@ class TransferRequest(Message):
 
 @dataclass(frozen=True, slots=True)
 class ProposeRequest(Message):
-    """A follower passes commands on to the leader of `term`, and of no other term."""
+    """Commands that a follower forwards to the leader of `term`, and of no other term."""
 
     request: int
-    """Chosen by the sender; comes back in `ProposeRefused`."""
+    """A number chosen by the sender, which `ProposeRefused` echoes."""
     commands: tuple[bytes, ...]
     patient: bool = False
-    """They may wait for the next heartbeat."""
+    """Whether the commands may wait for the leader's next heartbeat."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProposeConfiguration(Message):
-    """A follower passes a change of membership on to the leader of `term`, and of no other term."""
+    """A membership change that a follower forwards to the leader of `term`, and of no other
+    term.
+    """
 
     request: int
-    """As in ProposeRequest."""
+    """A number chosen by the sender, which `ProposeRefused` echoes."""
     base: Configuration
-    """What is to be changed."""
+    """The configuration that the change is based on."""
     proposed: Configuration
-    """Into this, if `base` is in force."""
+    """The new configuration, which is accepted only if `base` is still in force."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProposeRefused(Message):
-    """Nothing of `request`, commands or change of membership, was appended."""
+    """The leader's reply that it appended nothing of the forwarded proposal `request`."""
 
     request: int
     reason: Refusal = Refusal.NOT_NOW

@@ -1,4 +1,4 @@
-"""What a leader believes about one follower, and how much it may send.
+"""The leader's view of one follower's log, and the flow control for sending to it.
 
 PROBE      where the logs agree is not known: one message, then wait for the answer
 REPLICATE  it is known: messages go out without waiting, as far as the window allows
@@ -22,12 +22,12 @@ class State(Enum):
 
 @dataclass(slots=True)
 class Window:
-    """Append messages under way, oldest first, bounded by count and bytes."""
+    """The append messages in flight, oldest first, limited by count and by bytes."""
 
     max_messages: int
     max_bytes: int
     _messages: deque[tuple[int, int]] = field(default_factory=deque)
-    """(last index, bytes) of each."""
+    """The (last index, size in bytes) of each message."""
     _bytes: int = 0
 
     def __len__(self) -> int:
@@ -46,12 +46,14 @@ class Window:
         self._bytes += size
 
     def free_to(self, index: int) -> None:
-        """Everything up to `index` has been answered."""
+        """Free the messages up to `index`, which the follower has acknowledged."""
         while self._messages and self._messages[0][0] <= index:
             self._bytes -= self._messages.popleft()[1]
 
     def free_first(self) -> None:
-        """Room for one more: its answer may have been lost."""
+        """Free the oldest message to make room for one more, since its response may have been
+        lost.
+        """
         if self._messages:
             self.free_to(self._messages[0][0])
 
@@ -62,22 +64,22 @@ class Window:
 
 @dataclass(slots=True)
 class Progress:
-    """One follower as its leader sees it; the leader keeps one of itself, too."""
+    """The replication progress of one follower. The leader also keeps one for itself."""
 
     next_index: int
-    """First entry to send next; in REPLICATE it runs ahead of what was answered."""
+    """The index of the next entry to send. In REPLICATE it runs ahead of the acknowledgments."""
     window: Window
     match_index: int = 0
-    """Last entry known to be on its disk: 0 <= match_index < next_index."""
+    """The last index known to be on the follower's disk: 0 <= match_index < next_index."""
     state: State = State.PROBE
     probing: bool = False
-    """PROBE: a message is under way; the next goes after its answer or a heartbeat's."""
+    """PROBE: whether a message is in flight. The next waits for its response or a heartbeat's."""
     snapshot_index: int = 0
-    """SNAPSHOT: which one is on its way."""
+    """SNAPSHOT: the index of the snapshot being sent."""
     active: bool = False
-    """Heard from since the leader last checked its quorum."""
+    """Whether the follower has responded since the leader last checked its quorum."""
     sent_commit: int = 0
-    """Highest commit index sent to it in this term."""
+    """The highest commit index sent to the follower in this term."""
 
     def has_all(self, last_index: int) -> bool:
         """Whether the follower is known to have the log up to `last_index`."""
@@ -85,7 +87,7 @@ class Progress:
 
     @property
     def paused(self) -> bool:
-        """Whether to send no entries now."""
+        """Whether sending entries to the follower must wait."""
         if self.state is State.PROBE:
             return self.probing
         return self.state is State.SNAPSHOT or self.window.full
@@ -95,10 +97,11 @@ class Progress:
         self._enter(State.PROBE)
 
     def snapshot_ended(self, ok: bool) -> None:
-        """The stream of a snapshot ended; `ok` if the follower says that it has it.
+        """Record that sending a snapshot has ended; `ok` if the follower confirmed receiving it.
 
-        Its answer says so too, but may be lost: so probe right behind the snapshot. Waits for an
-        answer or a heartbeat's either way, so as not to send a second one at once.
+        Its AppendResponse confirms that too, but may be lost, so the leader probes right after the
+        snapshot. Either way it waits for a response first, so as not to send a second snapshot
+        immediately.
         """
         if self.state is not State.SNAPSHOT:
             return
@@ -122,7 +125,7 @@ class Progress:
         self.window.clear()
 
     def sent(self, last_index: int, size: int) -> None:
-        """An append message with entries up to `last_index` was sent (`size` 0: none)."""
+        """Record an append message with entries up to `last_index`; `size` is 0 if it had none."""
         if self.state is State.PROBE:
             self.probing = True
         elif size:
@@ -130,7 +133,9 @@ class Progress:
             self.window.add(last_index, size)
 
     def acknowledge(self, index: int) -> bool:
-        """The follower has everything up to `index` on disk; whether that is news."""
+        """Record that the follower has everything up to `index` on disk; return whether that is
+        new.
+        """
         if index < self.match_index:
             return False
         news = index > self.match_index
@@ -143,10 +148,9 @@ class Progress:
         return news
 
     def reject(self, rejected: int, agree_at_most: int) -> bool:
-        """The follower has no matching entry at `rejected`; whether that is news.
+        """Record that the follower has no matching entry at `rejected`; return whether that is new.
 
-        Answers to messages of long ago are not: they speak of what is known to match, or of a probe
-        that is not the current one.
+        Stale responses are not: they are about an index known to match, or about an earlier probe.
         """
         if self.state is State.REPLICATE:
             if rejected <= self.match_index:

@@ -1,4 +1,4 @@
-"""What a leader takes into its log, and how it says that it does not."""
+"""Appends proposed commands to the leader's log, or refuses them."""
 
 from collections.abc import Sequence
 
@@ -16,7 +16,7 @@ from podling.controlplane.raft.state import Raft
 
 
 class ProposalRefused(Exception):
-    """Nothing was appended; `reason` is for programs, the text for people."""
+    """A proposal was refused and nothing was appended. `reason` is the machine-readable cause."""
 
     def __init__(self, reason: Refusal, text: str) -> None:
         super().__init__(text)
@@ -40,7 +40,7 @@ def append_commands(raft: Raft, commands: Sequence[bytes]) -> int:
 
 
 def check_takes(raft: Raft, size: int) -> None:
-    """LEADER: raise ProposalRefused unless entries of `size` bytes in all may be appended now."""
+    """LEADER: raise ProposalRefused unless entries totaling `size` bytes may be appended now."""
     if raft.transfer_target != NONE:
         raise ProposalRefused(Refusal.NOT_NOW, "leadership is being transferred")
     if raft.uncommitted and raft.uncommitted.size + size > raft.config.max_uncommitted_bytes:
@@ -48,7 +48,7 @@ def check_takes(raft: Raft, size: int) -> None:
 
 
 def handle_propose_request(raft: Raft, request: ProposeRequest) -> None:
-    """LEADER: append what a follower passed on, if it meant this leader's term."""
+    """LEADER: append the commands that a follower forwarded, if they were meant for this term."""
     try:
         append_commands(raft, request.commands)
     except ProposalRefused as error:

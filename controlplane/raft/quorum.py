@@ -1,10 +1,11 @@
-"""Voters, and the arithmetic of majorities: pure functions of a configuration.
+"""Raft configurations, and the arithmetic of their majorities. Pure.
 
-A configuration is a value. In a joint one (Raft paper, section 6) a decision needs a majority of
-the incoming and one of the outgoing voters.
+A configuration is an immutable value. In a joint one (Raft paper, section 6), a decision needs a
+majority of the incoming voters and a majority of the outgoing voters.
 
-Worked example: voters {1, 2, 3}, acknowledged indexes 1:5, 2:3, 3:4. Sorted down: 5, 4, 3; the
-second one, 4, is on two of three members, so 4 is committed. A member that is missing counts as 0.
+For example, take voters {1, 2, 3} with acknowledged indexes 1:5, 2:3 and 3:4. In descending order
+these are 5, 4, 3. The second one, 4, is on two of three members, so 4 is committed. A member that
+is missing counts as 0.
 """
 
 from collections.abc import Mapping
@@ -20,10 +21,11 @@ class Configuration:
     outgoing: frozenset[int] = frozenset()
     """Voters of the old configuration while a joint one is in force, else empty."""
     learners: frozenset[int] = frozenset()
-    """Get the log and have no vote. None of them is in `voters`; one that is in `outgoing` has a
-    vote until the joint configuration is left."""
+    """Members that receive the log but do not vote. None is in `voters`; one that is in `outgoing`
+    votes until the joint configuration is left.
+    """
     context: bytes = b""
-    """Opaque to the core: what the application knows about these members."""
+    """The application's own data about these members, opaque to the core."""
 
     @property
     def all_voters(self) -> frozenset[int]:
@@ -35,7 +37,9 @@ class Configuration:
         return self.voters | self.outgoing | self.learners
 
     def halves(self) -> tuple[frozenset[int], ...]:
-        """The sets of which each must have a majority."""
+        """Return the voter sets that each need a majority: two in a joint configuration, otherwise
+        one.
+        """
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
 
@@ -51,7 +55,7 @@ def committed_index(configuration: Configuration, acknowledged: Mapping[int, int
 
 
 def vote_result(configuration: Configuration, votes: Mapping[int, bool]) -> VoteResult:
-    """Where an election stands; `votes` has the answers received so far, from any member."""
+    """Return whether an election is won, lost or pending, given the `votes` received so far."""
     results = {_majority_vote(half, votes) for half in configuration.halves()}
     if VoteResult.LOST in results:
         return VoteResult.LOST
@@ -64,7 +68,7 @@ def has_quorum(configuration: Configuration, members: frozenset[int] | set[int])
 
 
 def majority(count: int) -> int:
-    """How many of `count` voters decide."""
+    """Return the size of a majority of `count` voters."""
     return count // 2 + 1
 
 

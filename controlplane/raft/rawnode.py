@@ -33,33 +33,37 @@ __all__ = ["ProposalRefused", "Proposed", "RawNode", "Ready"]
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """Everything the core wants done, as of now."""
+    """One batch of the core's output: state to persist, messages to send and entries to apply."""
 
     number: int
-    """Counts up; names this Ready in `persisted`."""
+    """An increasing number that identifies this Ready in `persisted`."""
     role: Role
     term: int
     leader: int
     hard_state: HardState | None
-    """To be written; None if it has not changed in a way that must be."""
+    """The hard state to write; None if it has no change that must be written."""
     snapshot: SnapshotMeta | None
-    """Received from a leader, its file on disk: the log on disk is void, and the state machine is
-    to be restored from it before anything of `committed` is applied."""
+    """A snapshot from the leader, whose file is already on disk. It invalidates the log on disk,
+    and the state machine must be restored from it before `committed` is applied.
+    """
     entries: tuple[Entry, ...]
-    """To be written. They replace whatever the log on disk has from the first one's index on."""
+    """The entries to write. They replace whatever the log on disk has from the first one's index
+    on.
+    """
     messages: tuple[Message, ...]
-    """To be sent at once, before or while the disk writes."""
+    """The messages to send immediately, before or during the disk write."""
     messages_after_persist: tuple[Message, ...]
-    """To be sent when this and all earlier Readies are on disk."""
+    """The messages to send once this Ready and all earlier ones are on disk."""
     committed: tuple[Entry, ...]
-    """To be applied, in this order."""
+    """The committed entries to apply, in this order."""
     reads: tuple[tuple[int, int], ...]
     """(request, index): reads that may be answered once `index` is applied."""
     refused: tuple[tuple[int, Refusal], ...]
     """(request, reason): forwarded requests of which the leader appended nothing."""
     configuration: Configuration | None
-    """The members in force now, if they are others than at the last Ready. Not yet committed,
-    perhaps, and then still to be rolled back; for those that are, see `committed`."""
+    """The configuration in force, if it has changed since the last Ready. It may be uncommitted and
+    later rolled back; committed ones arrive in `committed`.
+    """
 
     @property
     def must_persist(self) -> bool:
@@ -69,20 +73,22 @@ class Ready:
 
 @dataclass(frozen=True, slots=True)
 class Proposed:
-    """Where proposed commands went."""
+    """The term and log position of accepted proposals."""
 
     term: int
-    """They are committed in this term or never."""
+    """The term in which the proposals are committed, if they ever are."""
     first_index: int
-    """Index of the first one; 0 if they were passed on to the leader."""
+    """The index of the first entry; 0 if the proposals were forwarded to the leader."""
 
 
 class RawNode:
-    """One member. Single-threaded: every method returns at once, and none may be re-entered."""
+    """One Raft member. Single-threaded: every method returns immediately, and none may be
+    reentered.
+    """
 
     def __init__(self, config: Config, stored: StoredState, rng: "random.Random") -> None:
         self.raft = Raft(config, stored, rng)
-        """Read-only, for tests and `describe`."""
+        """The member's state. Others may only read it, as tests and `describe` do."""
         self._number = 0
         self._writing = 0
         """Number of the last Ready that has something to write."""
@@ -107,13 +113,13 @@ class RawNode:
 
     @property
     def configuration(self) -> Configuration:
-        """The members in force: the newest configuration in the log."""
+        """The configuration in force, which is the newest one in the log."""
         return self.raft.configuration
 
     def tick(self) -> bool:
-        """One tick has passed. Messages that came before it are to be stepped first.
+        """Advance time by one tick, and return whether that produced any work.
 
-        Returns whether there is anything to do because of it.
+        Messages that arrived before the tick must be stepped first.
         """
         raft = self.raft
         before = (raft.role, raft.term, raft.leader)
@@ -121,7 +127,7 @@ class RawNode:
         return bool(raft.outbox.messages) or before != (raft.role, raft.term, raft.leader)
 
     def step(self, message: Message) -> None:
-        """A message came from a peer, however late or out of order."""
+        """Process a message from a peer, however late or out of order it is."""
         if message.to == self.raft.id and message.sender != self.raft.id:
             core.step(self.raft, message)
 
@@ -133,12 +139,12 @@ class RawNode:
     def propose(
         self, commands: Sequence[bytes], request: int, *, patient: bool = False
     ) -> Proposed:
-        """Append `commands`, or pass them on to the leader under the number `request`.
+        """Append `commands`, or forward them to the leader under the number `request`.
 
-        `patient` signals to the leader's driver that they may wait for its next heartbeat.
-
-        Raises ProposalRefused, and nothing is written, if there is no leader or it takes nothing
-        now. What was passed on may still be refused: `Ready.refused` has its number then.
+        `patient` tells the leader's driver that they may wait for its next heartbeat. Raises
+        ProposalRefused, with nothing written, if there is no leader or it accepts nothing now.
+        Forwarded commands may still be refused later, in which case `Ready.refused` has their
+        number.
         """
         raft = self.raft
         if raft.role is Role.LEADER:
@@ -152,12 +158,14 @@ class RawNode:
     def propose_configuration(
         self, base: Configuration, proposed: Configuration, request: int
     ) -> Proposed:
-        """Change the members from `base` to `proposed`, or ask the leader to (`request` as above).
+        """Change the configuration from `base` to `proposed`, or forward that to the leader as
+        `request`.
 
-        Raises ProposalRefused, and nothing is written, if `base` is not in force, another change is
-        under way, or it cannot be; what was passed on may still be refused. In force when appended;
-        it has been made when an entry with `proposed` comes in `Ready.committed`. If more than one
-        voter changes, a joint configuration of both comes first, and its entry is `first_index`.
+        Raises ProposalRefused, with nothing written, if `base` is not in force, another change is
+        in progress, or the change is invalid. A forwarded change may still be refused later. The
+        change is in force once appended, and complete when an entry with `proposed` appears in
+        `Ready.committed`. If more than one voter changes, a joint configuration comes first, and
+        its entry is `first_index`.
         """
         raft = self.raft
         if raft.role is Role.LEADER:
@@ -171,9 +179,9 @@ class RawNode:
             raise ProposalRefused(Refusal.NOT_NOW, "no leader is known")
 
     def read_index(self, request: int) -> bool:
-        """Ask for an index to read at; it comes in `Ready.reads`, or never if the leader changes.
+        """Request a read index. It arrives in `Ready.reads`, or never if the leader changes.
 
-        False if no leader is known.
+        Returns False if no leader is known.
         """
         raft = self.raft
         if raft.role is Role.LEADER:
@@ -183,9 +191,10 @@ class RawNode:
         return raft.leader != NONE
 
     def transfer_leadership(self, target: int = NONE) -> None:
-        """Request a leadership transfer, at any member (`NONE`: to the most up-to-date voter).
+        """Request a leadership transfer to `target` (`NONE`: the most up-to-date voter), from any
+        member.
 
-        To a voter that stays one; the leader ignores anything else.
+        The leader ignores the request unless the target is a voter and will remain one.
         """
         raft = self.raft
         request = TransferRequest(raft.id, raft.leader, raft.term, target)
@@ -195,19 +204,20 @@ class RawNode:
             raft.send(request)
 
     def unreachable(self, peer: int) -> None:
-        """Messages to `peer` were lost."""
+        """Report that messages to `peer` were lost."""
         replication.report_unreachable(self.raft, peer)
 
     def snapshot_sent(self, peer: int, ok: bool) -> None:
-        """The stream of an InstallSnapshot message ended, well or not."""
+        """Report that sending a snapshot to `peer` has ended, and whether it succeeded."""
         replication.report_snapshot(self.raft, peer, ok)
 
     def snapshot_point(self) -> SnapshotMeta | None:
-        """Names a snapshot of the state as applied now.
+        """Return the metadata for a snapshot of the currently applied state, or None if none can be
+        taken.
 
-        None if there is nothing new to save, or entries of it are not on this member's disk yet: a
-        snapshot file must not be ahead of the log beside it. Nor before a member that has joined
-        knows who the members were at that point.
+        It is None if nothing new has been applied, or if applied entries are not yet on this
+        member's disk, because a snapshot file must not be ahead of the log beside it. It is also
+        None until a member that has joined knows the configuration at that point.
         """
         log = self.raft.log
         term = log.term(log.applied)
@@ -217,22 +227,24 @@ class RawNode:
         return SnapshotMeta(log.applied, term, configuration) if configuration.voters else None
 
     def snapshot_saved(self, snapshot: SnapshotMeta, compact_to: int) -> None:
-        """A snapshot of this member's state is on disk; drop the entries up to `compact_to`."""
+        """Report that a snapshot of this member's state is on disk, and compact the log to
+        `compact_to`.
+        """
         self.raft.log.saved(snapshot)
         self.raft.log.compact(compact_to)
 
     def step_down(self) -> None:
         """Step down because this member cannot write, so that another one takes over.
 
-        For the driver to call when a write takes too long. The member follows and votes on, as far
-        as it can without writing, but stands for election no more until a write is `persisted`.
+        The driver calls this when a write takes too long. The member keeps following and voting as
+        far as it can without writing, but does not campaign again until a write is `persisted`.
         """
         if self.raft.role is Role.LEADER:
             self.raft.stalled = self._writing > self._persisted
             election.resign(self.raft)
 
     def persisted(self, number: int) -> None:
-        """The Ready `number`, and all before it, are on disk."""
+        """Report that the Ready `number`, and all earlier ones, are on disk."""
         self._persisted = number
         self.raft.stalled = False
         if self.raft.log.written(number):
@@ -241,7 +253,7 @@ class RawNode:
             core.step(self.raft, self._own_votes.popleft()[1])
 
     def ready(self) -> Ready | None:
-        """What is to be done now; None if nothing. Follow it with `advance`."""
+        """Return the work to do now, or None if there is none. Call `advance` afterward."""
         raft = self.raft
         if raft.role is Role.LEADER:
             membership.conclude(raft)
@@ -290,13 +302,17 @@ class RawNode:
         return ready
 
     def advance(self, ready: Ready) -> None:
-        """`ready.committed` is applied. Its writes may still be under way."""
+        """Report that `ready.committed` has been applied. The Ready's writes may still be in
+        progress.
+        """
         if ready.committed:
             log = self.raft.log
             log.applied = max(log.applied, ready.committed[-1].index)
 
     def _changed_hard_state(self, writes: bool) -> HardState | None:
-        """The hard state if it must be written; a commit index alone rides with other writes."""
+        """Return the hard state if it must be written. A new commit index alone waits for another
+        write.
+        """
         raft, before = self.raft, self._last_hard_state
         same_vote = (raft.term, raft.vote) == (before.term, before.vote)
         if same_vote and not (writes and raft.log.committed != before.commit):

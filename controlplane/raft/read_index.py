@@ -1,8 +1,8 @@
-"""Linearizable reads without a log entry (thesis 6.4).
+"""ReadIndex: linearizable reads without a log entry (thesis 6.4).
 
-A read may be answered at an index that was committed when it was requested, once a majority has
-confirmed that the leader still leads. All reads that come while one round of confirmation is under
-way wait for the next and share it, so a thousand of them cost two messages a follower.
+A read may be served at the commit index from when it was requested, once a majority has confirmed
+that the leader still leads. All reads that arrive during one round of confirmation share the next
+round, so a thousand of them cost two messages per follower.
 """
 
 from podling.controlplane.raft.messages import (
@@ -16,7 +16,7 @@ from podling.controlplane.raft.state import Raft
 
 
 def add(raft: Raft, member: int, request: int) -> None:
-    """LEADER: `member` (this one or a follower) wants to read."""
+    """LEADER: queue a read request from `member`, which is this member or a follower."""
     raft.reads.waiting.append((member, request))
 
 
@@ -29,9 +29,9 @@ def handle_read_index_response(raft: Raft, message: ReadIndexResponse) -> None:
 
 
 def flush(raft: Raft) -> None:
-    """LEADER: begin a round for the reads that wait, unless one is under way.
+    """LEADER: start a confirmation round for the waiting reads, unless one is in progress.
 
-    Until an entry of its own term is committed, a leader does not know the newest commit index.
+    A leader does not know the latest commit index until an entry of its own term is committed.
     """
     reads = raft.reads
     if reads.confirming:
@@ -48,7 +48,9 @@ def flush(raft: Raft) -> None:
 
 
 def handle_heartbeat_response(raft: Raft, response: HeartbeatResponse) -> None:
-    """LEADER: the follower still follows; count it for the round that it answers."""
+    """LEADER: resume replication to the follower, and count its response for the read round it
+    echoes.
+    """
     resume_replication(raft, response.sender)
     if raft.reads.confirming and response.round == raft.reads.round:
         raft.reads.confirmed.add(response.sender)

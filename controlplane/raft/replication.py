@@ -1,7 +1,7 @@
-"""Replication: append messages, heartbeats and snapshots, on both ends.
+"""Log replication: append messages, heartbeats and snapshots, for both leader and follower.
 
-What the leader has to send goes out in `flush`, once per Ready: however many proposals and answers
-came in before, each follower gets one message with all the entries and the newest commit index.
+The leader sends in `flush`, once per Ready. However many proposals and responses arrived before
+that, each follower gets one message with all the entries and the latest commit index.
 """
 
 from podling.controlplane.raft.log import Compacted
@@ -28,7 +28,7 @@ def maybe_commit(raft: Raft) -> None:
 
 
 def own_log_written(raft: Raft) -> None:
-    """This member's disk has caught up to `log.stable`."""
+    """Advance the commit index now that this member's own disk has the log up to `log.stable`."""
     raft.commit_as_only_voter()
     if raft.role is Role.LEADER:
         raft.progress[raft.id].acknowledge(raft.log.stable)
@@ -36,10 +36,11 @@ def own_log_written(raft: Raft) -> None:
 
 
 def flush(raft: Raft) -> None:
-    """LEADER: send every follower what it may be sent now.
+    """LEADER: send each follower the entries that flow control allows now.
 
-    A commit index that is new since the last flush is not sent by itself yet: the client that
-    proposed what is committed now often proposes the next thing at once, and then it rides along.
+    A commit index that is new since the last flush is not sent on its own yet. The client whose
+    proposal was just committed often sends the next one immediately, and the index then goes along
+    with it.
     """
     committed, last_index = raft.log.committed, raft.log.last_index
     old_news = raft.flushed_commit == committed
@@ -89,7 +90,9 @@ def _send_snapshot(raft: Raft, peer: int, progress: Progress) -> None:
 
 
 def handle_append_request(raft: Raft, request: AppendRequest) -> None:
-    """FOLLOWER: take entries that fit, or say where the logs may agree."""
+    """FOLLOWER: append the entries if they fit the log, or reject them with a hint where the logs
+    match.
+    """
     previous, previous_term = request.previous_index, request.previous_term
     index = raft.log.maybe_append(previous, previous_term, request.entries)
     if index is None:
@@ -106,7 +109,9 @@ def handle_append_request(raft: Raft, request: AppendRequest) -> None:
 
 
 def handle_append_response(raft: Raft, response: AppendResponse) -> None:
-    """LEADER: move the follower on, or back up to where the logs may agree."""
+    """LEADER: advance the follower's progress, or on a rejection back up to where the logs may
+    match.
+    """
     progress = raft.progress.get(response.sender)
     if progress is None:
         return
@@ -127,8 +132,8 @@ def handle_append_response(raft: Raft, response: AppendResponse) -> None:
 def broadcast_heartbeat(raft: Raft) -> None:
     """LEADER: send heartbeats to all peers, with the current round of ReadIndex requests.
 
-    A follower that has everything need not answer, except once for each check of the quorum: in a
-    cluster at rest, answers would cost as much as all else.
+    An up-to-date follower need only respond once per quorum check. In an idle cluster, responses
+    would otherwise cost as much as everything else together.
     """
     for peer in raft.peers:
         progress = raft.progress[peer]
@@ -145,7 +150,7 @@ def handle_heartbeat(raft: Raft, heartbeat: Heartbeat) -> None:
 
 
 def resume_replication(raft: Raft, peer: int) -> None:
-    """LEADER: a heartbeat was answered, so the way is open: try again what may have been lost."""
+    """LEADER: resend what may have been lost, now that the peer has responded to a heartbeat."""
     progress = raft.progress.get(peer)
     if progress is None:
         return
@@ -159,7 +164,9 @@ def resume_replication(raft: Raft, peer: int) -> None:
 
 
 def handle_install_snapshot(raft: Raft, message: InstallSnapshot) -> None:
-    """FOLLOWER: the snapshot file is on disk here; take it unless the log has it all already."""
+    """FOLLOWER: install a snapshot whose file is on disk, unless the log already has its
+    entries.
+    """
     snapshot = message.snapshot
     if snapshot.index > raft.log.committed:
         if raft.log.matches(snapshot.index, snapshot.term):
@@ -170,14 +177,14 @@ def handle_install_snapshot(raft: Raft, message: InstallSnapshot) -> None:
 
 
 def report_unreachable(raft: Raft, peer: int) -> None:
-    """Messages to `peer` were lost: do not run ahead of its answers."""
+    """Go back to probing `peer` one message at a time, because messages to it were lost."""
     progress = raft.progress.get(peer)
     if progress is not None and progress.state is State.REPLICATE:
         progress.become_probe()
 
 
 def report_snapshot(raft: Raft, peer: int, ok: bool) -> None:
-    """The stream of a snapshot to `peer` ended."""
+    """Record that sending a snapshot to `peer` has ended."""
     progress = raft.progress.get(peer)
     if progress is not None:
         progress.snapshot_ended(ok)

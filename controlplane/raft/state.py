@@ -1,10 +1,10 @@
-"""The state of one member, and the elementary transitions between roles.
+"""The state of one Raft member, and the basic transitions between its roles.
 
     FOLLOWER --timeout--> PRE_CANDIDATE --majority would vote--> CANDIDATE --majority--> LEADER
         ^                      |                                     |                     |
         +----------------------+--- higher term, or a leader --------+---------------------+
 
-What the transitions are triggered by is in `election`, `replication`, `read_index` and `core`.
+The events that trigger them are handled in `election`, `replication`, `read_index` and `core`.
 """
 
 import sys
@@ -44,13 +44,13 @@ class Outbox:
     """Output that the next Ready passes to the driver."""
 
     messages: list[Message] = field(default_factory=list)
-    """May leave at once."""
+    """Messages that may be sent immediately."""
     after_persist: list[Message] = field(default_factory=list)
-    """Promise something that is not on disk yet."""
+    """Messages that must wait, because they promise something that is not on disk yet."""
     reads: list[tuple[int, int]] = field(default_factory=list)
     """(request, index): this member's reads that were confirmed."""
     refused: list[tuple[int, Refusal]] = field(default_factory=list)
-    """Requests of which the leader appended nothing, and why."""
+    """(request, reason): forwarded proposals that the leader refused."""
 
     @property
     def has_content(self) -> bool:
@@ -62,19 +62,21 @@ class Reads:
     """The leader's reads that wait to be confirmed (`read_index`)."""
 
     waiting: list[tuple[int, int]] = field(default_factory=list)
-    """(member, request), for the next round."""
+    """The (member, request) pairs that wait for the next round."""
     confirming: list[tuple[int, int]] = field(default_factory=list)
-    """(member, request), in the round under way."""
+    """The (member, request) pairs in the round that is in progress."""
     round: int = 0
-    """Number of that round, or of the last one; counts up within a term."""
+    """The number of the current or last round, which increases within a term."""
     index: int = 0
-    """Commit index when that round began."""
+    """The commit index when the current round began."""
     confirmed: set[int] = field(default_factory=set)
     """The members that have answered the round."""
 
 
 class Raft:
-    """One member. Handlers in the sibling modules read and change these fields directly."""
+    """The state of one Raft member. Handlers in the sibling modules change these fields
+    directly.
+    """
 
     def __init__(self, config: Config, stored: StoredState, rng: "random.Random") -> None:
         self.config = config
@@ -86,37 +88,43 @@ class Raft:
         self.role = Role.FOLLOWER
         self.leader = NONE
         self.votes: dict[int, bool] = {}
-        """Answers in the election under way."""
+        """The votes received in the current election, by member."""
         self.progress: dict[int, Progress] = {}
-        """LEADER: of every member, and of this one even if it is none."""
+        """LEADER: the progress of every member, and of this one even if it is no longer a
+        member.
+        """
         self.uncommitted = Window(sys.maxsize, config.max_uncommitted_bytes)
-        """LEADER: own proposals not yet committed."""
+        """LEADER: the proposals of this term that are not yet committed."""
         self.flushed_commit = 0
         """LEADER: the commit index when messages were last sent."""
         self.transfer_target = NONE
-        """LEADER: to whom leadership is being transferred; proposals are refused meanwhile."""
+        """LEADER: the target of a leadership transfer in progress. Proposals are refused
+        meanwhile.
+        """
         self.transfer_elapsed = 0
-        """LEADER: ticks since that began."""
+        """LEADER: ticks since the leadership transfer began."""
         self.reads = Reads()
         self.outbox = Outbox()
         self.stalled = False
-        """It stepped down because it could not write, and nothing has been written since."""
+        """Whether the member stepped down because it could not write, and has written nothing
+        since.
+        """
         self.election_elapsed = 0
         """Ticks since a leader was heard or, if leading, since the quorum was last checked."""
         self.heartbeat_elapsed = 0
         self.election_timeout = 0
-        """Ticks, drawn again whenever the role or the term changes."""
+        """The election timeout in ticks, randomized again whenever the role or the term changes."""
         self._reset_timers()
         self.commit_as_only_voter()
 
     @property
     def configuration(self) -> Configuration:
-        """The newest in the log, committed or not (paper, section 6)."""
+        """The newest configuration in the log, whether committed or not (paper, section 6)."""
         return self.log.configurations.latest
 
     @property
     def configuration_committed(self) -> bool:
-        """Whether it can no longer be overwritten."""
+        """Whether the newest configuration is committed, and so can no longer be overwritten."""
         return self.log.configurations.latest_index <= self.log.committed
 
     @property
@@ -126,11 +134,11 @@ class Raft:
 
     @property
     def can_campaign(self) -> bool:
-        """Whether this member may stand for election: voters may.
+        """Whether this member may stand for election, as voters may.
 
-        So may one that is a voter no more, until it knows that this is committed: it may be the
-        only one with that entry, and then no other member can win (thesis 4.2.2). Its own vote does
-        not count.
+        A removed voter may too, until it knows that its removal is committed: it may be the only
+        member with that entry, and then no other can win (thesis 4.2.2). Its own vote does not
+        count.
         """
         known = self.log.configurations.at(self.log.committed)
         is_voter = self.id in self.configuration.all_voters or self.id in known.all_voters
@@ -138,28 +146,29 @@ class Raft:
 
     @property
     def has_committed_in_term(self) -> bool:
-        """Whether the commit index is known to be the newest (paper, section 8)."""
+        """Whether an entry of this term is committed, so that the commit index is current (paper,
+        section 8).
+        """
         return self.log.term(self.log.committed) == self.term
 
     def commit_as_only_voter(self) -> None:
-        """Commit a change of the members that only this one had to agree to, if its disk has it.
+        """Commit a membership change that only this member had to agree to, once it is on its disk.
 
-        A single voter adds a second one before that is started, so the second must not
-        be needed to decide that. Nor may it be after a crash: the client that added it may have had
-        no response, and finds it among the members then. No member can be elected without this
-        member's vote, and no member gets that without the entry, so it cannot be overwritten,
-        whichever member leads now.
+        A single voter adds a second one before that one is started, so committing must not need the
+        second. That also holds after a crash, since the client that added it may have had no
+        response, and then finds it among the members. This is safe: no member can be elected
+        without this member's vote, which it gets only if it has the entry, so no leader can
+        overwrite the entry.
         """
         index = self.log.configurations.decided_by(self.id)
         if index <= self.log.stable and self.log.commit_to(index):
             self.uncommitted.free_to(index)
 
     def send(self, message: Message) -> None:
-        """Queue a message, behind the disk if it promises what must be there.
+        """Queue a message, to be sent after the next disk write if it promises durable state.
 
-        That a candidate asks for votes promises its term and the log it names: if it could forget
-        them, a vote that was given to them could come late, and count for a shorter log in the same
-        term.
+        A vote request promises the candidate's term and log. If the candidate could forget them, a
+        vote given for them could arrive late and count for a shorter log in the same term.
         """
         promises = (isinstance(message, AppendResponse) and not message.rejected) or (
             isinstance(message, VoteRequest | VoteResponse) and not message.pre
@@ -171,7 +180,7 @@ class Raft:
         self._enter_role(Role.FOLLOWER, leader)
 
     def become_pre_candidate(self) -> None:
-        """Ask before campaigning: neither term nor vote changes (thesis 9.6)."""
+        """Become a pre-candidate, which changes neither the term nor the vote (thesis 9.6)."""
         self._enter_role(Role.PRE_CANDIDATE, NONE)
 
     def become_candidate(self) -> None:
@@ -214,7 +223,9 @@ class Raft:
         self.election_timeout = ticks + self.rng.randrange(max(ticks // 2, 1))
 
     def track_members(self) -> None:
-        """LEADER: the configuration has changed with the last entry, which newcomers get first."""
+        """LEADER: update `progress` after the last entry changed the members. New ones get that
+        entry first.
+        """
         members = self.configuration.members | {self.id}
         for member in self.progress.keys() - members:
             del self.progress[member]

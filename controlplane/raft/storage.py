@@ -1,7 +1,7 @@
-"""What a member finds on its disk when it starts.
+"""The Raft state that a member reads from its disk when it starts.
 
-The log of a running member is in memory, from the last compaction on; the disk is written by the
-driver, and read again only here.
+A running member keeps its log in memory, from the last compaction on. The driver writes the disk,
+which is read again only at startup.
 """
 
 from dataclasses import dataclass, field
@@ -12,7 +12,7 @@ from podling.controlplane.raft.quorum import Configuration
 
 @dataclass(frozen=True, slots=True)
 class StoredState:
-    """All that a restart needs. The default, given a configuration, is a member's first start."""
+    """The state needed to restart a member. The default, plus a configuration, is a first start."""
 
     snapshot: SnapshotMeta = field(default_factory=SnapshotMeta)
     """The newest snapshot; the driver has restored the state machine from it."""
@@ -20,7 +20,9 @@ class StoredState:
     entries: tuple[Entry, ...] = ()
     """The log, without gaps; it may begin anywhere up to `snapshot.index + 1`."""
     base_term: int = 0
-    """Term of the entry before the first of `entries`, if it is not the snapshot's."""
+    """The term of the entry before the first of `entries`, if that is not the snapshot's last
+    entry.
+    """
 
 
 def first_start(configuration: Configuration) -> StoredState:

@@ -10,50 +10,60 @@ from podling.controlplane.wal.log_writer import SEGMENT_BYTES
 
 @dataclass(frozen=True, slots=True)
 class ReplicaConfig:
-    """Everything a replica must know beside its dependencies. Durations are in seconds."""
+    """The settings of a replica. Durations are in seconds."""
 
     name: str
     """This member's name, the same as `members[member_id].name`."""
     member_id: int
-    """Unsigned 64-bit number, not zero."""
+    """This member's ID: a nonzero, unsigned 64-bit number."""
     cluster_id: int
-    """Unsigned 64-bit number that every member must have; peers of other clusters are refused."""
+    """The unsigned 64-bit ID that all members must share. Peers of other clusters are refused."""
     members: Mapping[int, Member]
-    """By member id, this one included: all voters when the cluster is begun; with `join` those of
-    the cluster to join (`joining`). What is on disk, if anything is, counts instead."""
+    """The initial members by ID, including this one: all voters of a new cluster, or with `join`
+    the members of the cluster to join. Any membership on disk takes precedence.
+    """
     data_dir: Path
-    """Owned by this replica alone; bound to the cluster and member id when first used."""
+    """The directory that only this replica uses. It is bound to the cluster and member ID on first
+    use.
+    """
     heartbeat_interval: float = 0.1
     """The interval between the heartbeats of an idle leader."""
     election_timeout: float = 1.0
-    """A follower that hears nothing for this long (up to half as much more, by rng) campaigns."""
+    """A follower campaigns after hearing nothing for this long, plus a random extra of up to
+    half.
+    """
     snapshot_count: int = 10_000
-    """Entries applied since the last snapshot after which the next one is made, unless they are
-    small beside the state (`log_growth` has the rule)."""
+    """Number of applied entries that triggers the next snapshot, unless they are small compared
+    with the state (`log_growth` has the rule).
+    """
     snapshot_bytes: int = 64 * 1024 * 1024
-    """Bytes of entries after which it is made in any case."""
+    """Number of applied entry bytes that always triggers a snapshot."""
     catch_up_entries: int = 5_000
-    """Entries kept behind a snapshot, so that a slow follower need not take the whole state."""
+    """Most entries kept before a snapshot's index, so that a slow follower can catch up without
+    it.
+    """
     catch_up_bytes: int = 32 * 1024 * 1024
-    """The same for the sum of their sizes."""
+    """Most entry bytes kept before a snapshot's index."""
     max_inflight_proposals: int = 5_000
-    """Proposals of this replica that wait for their result; more get `TooManyProposals`."""
+    """Most proposals of this replica that may await their result; more get `TooManyProposals`."""
     max_inflight_bytes: int = 64 * 1024 * 1024
-    """The same for the sum of their sizes."""
+    """Most bytes of proposals of this replica that may await their result."""
     max_proposal_bytes: int = 2 * 1024 * 1024
     """Largest command; a larger one gets `ProposalTooLarge`."""
     max_append_bytes: int = 1024 * 1024
-    """Entries in one message to a follower, unless a single entry is larger."""
+    """Most entry bytes in one message to a follower, unless a single entry is larger."""
     segment_bytes: int = SEGMENT_BYTES
-    """A file of the log is closed when it has grown beyond this, and the next one begun."""
+    """Size in bytes beyond which a log segment is closed and the next one started."""
     request_timeout: float = 5.0
     """The default timeout of a request to this replica."""
     stop_timeout: float = 2.0
-    """How long `stop` may take to hand leadership over."""
+    """Time that `stop` may spend on handing over leadership."""
     join: bool = False
-    """A first start joins a cluster to which this member was added, instead of beginning one."""
+    """Whether a first start joins a cluster that this member was added to, instead of founding
+    one.
+    """
     strict_reconfiguration: bool = True
-    """Refuse changes of membership that could cost the quorum (`reconfiguration`)."""
+    """Whether to refuse membership changes that could cost the quorum (see `reconfiguration`)."""
 
     def __post_init__(self) -> None:
         if self.member_id not in self.members:
@@ -74,5 +84,7 @@ class ReplicaConfig:
 
     @property
     def election_ticks(self) -> int:
-        """Raft's timers count heartbeat intervals, as in etcd: every tick wakes the process."""
+        """The election timeout in ticks. As in etcd, a tick is one heartbeat interval, to limit
+        wake-ups.
+        """
         return max(round(self.election_timeout / self.heartbeat_interval), 2)

@@ -1,8 +1,8 @@
-"""The Ready loop: hand the core what came in, do what it says.
+"""The Ready loop, which feeds events to the Raft core and carries out its output.
 
-Nothing here waits. Messages, proposals, ticks and finished writes change the core at once and ask
-for a flush; the flush runs once at the end of the event loop's iteration, so that everything that
-came in one iteration goes out, and to disk, in one piece.
+Nothing here blocks. Messages, proposals, ticks and finished writes change the core immediately and
+schedule a flush. The flush runs once at the end of the event loop's iteration, so that everything
+that arrived in one iteration is sent, and written to disk, in one batch.
 """
 
 import asyncio
@@ -48,7 +48,7 @@ READ_RETRY = 0.5
 
 @dataclass(frozen=True, slots=True)
 class DriverDependencies:
-    """What a driver brings together."""
+    """The parts of a replica that the driver coordinates."""
 
     node: RawNode
     state_machine: StateMachine
@@ -69,16 +69,16 @@ class DriverCallbacks:
     """The callbacks through which a driver reports."""
 
     leader_changed: Callable[[], None]
-    """The role, the term, the leader or `Driver.leads` is another."""
+    """Called when the role, the term, the leader or `Driver.leads` has changed."""
     applied: Callable[[], None]
-    """Something was applied."""
+    """Called after entries have been applied."""
     restored: Callable[[], None]
-    """A leader's snapshot was taken over."""
+    """Called after a leader's snapshot has been installed."""
     failed: OnDeath
 
 
 class Driver:
-    """One member at work."""
+    """Runs one member's Ready loop: it persists, sends and applies what the Raft core asks for."""
 
     def __init__(
         self, config: ReplicaConfig, dependencies: DriverDependencies, callbacks: DriverCallbacks
@@ -102,15 +102,17 @@ class Driver:
         self.stopped = False
         self._request = dependencies.numbered_from
         self._refused = False
-        """Proposals were refused; they stay queued until the next tick or leader."""
+        """Whether proposals were refused. They stay queued until the next tick or leader."""
         self._batcher = ProposalBatcher(self._loop, self.wake)
         self._patient: list[ProposeRequest] = []
-        """What followers have passed on and may wait for this leader's next heartbeat."""
+        """Proposals forwarded by followers that may wait for this leader's next heartbeat."""
         self._on_beat = False
-        """A heartbeat is about to be sent: what has waited for it goes along."""
+        """Whether a heartbeat is about to be sent, so that the proposals waiting for it go
+        along.
+        """
         self.growth = LogGrowth(config)
         self.stalled = False
-        """The disk has not finished a write for as long as an election takes."""
+        """Whether a disk write has been unfinished for as long as an election takes."""
         self._seen = (node.role, node.term, node.leader, False)
         self.applied_index = node.raft.log.applied
         self.applied_term = node.raft.log.term(self.applied_index) or 0
@@ -118,11 +120,13 @@ class Driver:
 
     @property
     def leads(self) -> bool:
-        """Whether this member leads and has applied all that was committed before it did."""
+        """Whether this member is the leader and has applied everything committed before its
+        term.
+        """
         return self._node.role is Role.LEADER and self.applied_term == self._node.term
 
     def wake(self) -> None:
-        """Something happened: flush before the loop's next iteration."""
+        """Schedule a flush before the event loop's next iteration."""
         if not self._scheduled and not self.stopped:
             self._scheduled = True
             self._loop.call_soon(self._flush)
@@ -136,7 +140,7 @@ class Driver:
         self._changes.close(error)
 
     def fail(self, error: BaseException) -> None:
-        """This member cannot go on: its disk failed, its state machine raised, its log is bad."""
+        """Stop this member after a fatal error of its disk, its state machine or its log."""
         if self.stopped:
             return
         # An expected error is logged without a traceback: its text says what to do.
@@ -166,10 +170,10 @@ class Driver:
             self.received(patient)
 
     def _tick_core(self) -> bool:
-        """One tick for the core; whether there is anything to do because of it.
+        """Tick the Raft core, and return whether that produced any work.
 
-        None while the disk is stalled, so that this member does not campaign: it could not even
-        vote for itself. As a leader it makes way for one that can write.
+        While the disk is stalled, a follower is not ticked, so that it does not campaign: it could
+        not even vote for itself. A stalled leader steps down in favor of a member that can write.
         """
         node = self._node
         if not self.stalled:
@@ -203,11 +207,13 @@ class Driver:
         self.wake()
 
     def _waits(self, *, patient: bool) -> bool:
-        """Whether proposals are held here until the next heartbeat, which is the leader's to do."""
+        """Whether these proposals should be held until the next heartbeat, which only the leader
+        does.
+        """
         return patient and not self._on_beat and self._node.role is Role.LEADER
 
     def persisted(self, readies: Sequence[Ready]) -> None:
-        """These are on disk; say what depended on it."""
+        """Report that these Readies are on disk, and send the messages that waited for that."""
         if self.stopped:
             return
         self._node.persisted(readies[-1].number)
@@ -229,7 +235,7 @@ class Driver:
             self.fail(error)
 
     def _submit(self) -> None:
-        """Give the core the proposals and reads that are queued."""
+        """Submit the queued proposals and reads to the core."""
         proposals, reads = self._proposals, self._reads
         while proposals.waiting and not self._refused:
             patient = proposals.patient
@@ -269,7 +275,7 @@ class Driver:
             self._changes.submitted(change, to.term, request)
 
     def _carry_out(self, ready: Ready) -> None:
-        """What the package `raft` asks of its driver, in that order."""
+        """Carry out one Ready, in the order that the `raft` package requires."""
         if log.isEnabledFor(logging.DEBUG):
             log.debug("%s %s", self._name, describe.ready(ready))
         if ready.configuration is not None:
@@ -341,7 +347,9 @@ class Driver:
         )
 
     def _shown(self, leader: int) -> str:
-        """Its name; a member that joins knows ids before names."""
+        """Return the leader's name for logs, or its ID if a joining member does not know the name
+        yet.
+        """
         member = self._roster.membership.members.get(leader)
         return (member.name if member else "") or (f"{leader:x}" if leader else "unknown")
 

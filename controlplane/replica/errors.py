@@ -1,4 +1,4 @@
-"""What a replica may answer instead of a result.
+"""The errors that a replica may raise instead of returning a result.
 
 ReplicaError
 ├── NoLeader           nothing was written; safe to try again
@@ -8,30 +8,32 @@ ReplicaError
 ├── ReplicaStopped     the replica is stopping; nothing was written
 ├── CannotJoin         the cluster was not found, or this member is not in it
 ├── NotForLearners     a learner proposes nothing and confirms no reads; ask a voter
-└── MembershipRefused  a change of membership is not allowed; nothing was changed
+└── MembershipRefused  a membership change is not allowed; nothing was changed
     ├── MemberNotFound     there is no such member
-    │   └── MemberRemoved  there was one, and it was removed for good
-    ├── MemberExists       the id is taken
+    │   └── MemberRemoved  the member was permanently removed
+    ├── MemberExists       the ID is taken
     ├── PeerUrlExists      another member has that peer URL
-    ├── MemberNotLearner   only learners are promoted
-    ├── LearnerNotReady    the learner has too little of the log yet; try again later
+    ├── MemberNotLearner   only learners can be promoted
+    ├── LearnerNotReady    the learner has not caught up yet; try again later
     ├── TooManyLearners    promote or remove one first
-    ├── UnhealthyCluster   it would endanger the quorum while members are away
-    ├── NotEnoughStarted   it would need votes of members that were never started
-    └── OldMembers         a member runs a program that cannot read the change; upgrade it first
+    ├── UnhealthyCluster   it would endanger the quorum while members are disconnected
+    ├── NotEnoughStarted   it would need the votes of members that were never started
+    └── OldMembers         a member runs a release that cannot read the change; upgrade it first
 """
 
 
 class ReplicaError(Exception):
-    """Base of all of them."""
+    """The base class of all errors of a replica."""
 
 
 class NoLeader(ReplicaError):
-    """No leader was known, or none confirmed itself, within the time given; nothing was written."""
+    """No leader was known, or none confirmed its leadership, within the timeout; nothing was
+    written.
+    """
 
 
 class TooManyProposals(ReplicaError):
-    """More is in flight than the configuration allows; nothing was written."""
+    """More proposals are in flight than the configuration allows; nothing was written."""
 
 
 class ProposalTooLarge(ReplicaError):
@@ -50,11 +52,11 @@ class ReplicaStopped(ReplicaError):
 
 
 class CannotJoin(ReplicaError):
-    """No member of the cluster answers, or none knows of this member; it was not started."""
+    """This member could not join: no member of the cluster responds, or none knows of this one."""
 
 
 class NotForLearners(ReplicaError):
-    """This member has no vote: it serves reads of its own state, which may be old, and no more."""
+    """This member is a learner, which serves only reads of its own, possibly stale, state."""
 
 
 class MembershipRefused(ReplicaError):
@@ -78,11 +80,11 @@ class PeerUrlExists(MembershipRefused):
 
 
 class MemberNotLearner(MembershipRefused):
-    """The member votes already."""
+    """The member cannot be promoted, because it is already a voter."""
 
 
 class LearnerNotReady(MembershipRefused):
-    """The learner has not caught up with the leader: as a voter it would hold commits up."""
+    """The learner has not caught up with the leader, so as a voter it would delay commits."""
 
 
 class TooManyLearners(MembershipRefused):
@@ -90,7 +92,7 @@ class TooManyLearners(MembershipRefused):
 
 
 class UnhealthyCluster(MembershipRefused):
-    """Members are not connected, and the change could cost the quorum."""
+    """Some members are disconnected, so the change could cost the quorum."""
 
 
 class NotEnoughStarted(MembershipRefused):
@@ -98,4 +100,4 @@ class NotEnoughStarted(MembershipRefused):
 
 
 class OldMembers(MembershipRefused):
-    """A member runs an older program that does not know changes of membership."""
+    """A member runs an older release that does not support membership changes."""

@@ -8,19 +8,21 @@ OnLeadership = Callable[[bool, int], None]
 
 
 class Leadership:
-    """Keeps the newest answer, wakes those who wait for another one."""
+    """Tracks the current leader, and notifies subscribers and waiters when it changes."""
 
     def __init__(self) -> None:
         self.leader = 0
-        """Member id; 0 if none is known."""
+        """The leader's member ID; 0 if no leader is known."""
         self.changes = 0
-        """How often another leader became known."""
+        """Number of leader changes seen."""
         self._notified = (False, 0)
         self._subscribers: list[OnLeadership] = []
         self._waiters: list[asyncio.Future[None]] = []
 
     def subscribe(self, callback: OnLeadership) -> Callable[[], None]:
-        """Returns the way to end it."""
+        """Subscribe to changes of this replica's leadership, and return the function that
+        unsubscribes.
+        """
         self._subscribers.append(callback)
 
         def unsubscribe() -> None:
@@ -30,7 +32,9 @@ class Leadership:
         return unsubscribe
 
     def update(self, leader: int, *, leads: bool, term: int) -> None:
-        """What is known now; `leads` if this replica leads and has applied an entry of its term."""
+        """Record the current leader. `leads` means that this replica leads and has applied an entry
+        of its term.
+        """
         if leader != self.leader:
             self.leader = leader
             self.changes += leader != 0
@@ -45,7 +49,9 @@ class Leadership:
             self._notify(True, term)
 
     async def change(self, timeout: float) -> None:
-        """Wait until another leader is known, or none, or `timeout` seconds have passed."""
+        """Wait until the known leader changes or is lost, or until `timeout` seconds have
+        passed.
+        """
         waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._waiters.append(waiter)
         await asyncio.wait([waiter], timeout=timeout)

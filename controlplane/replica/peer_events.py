@@ -1,4 +1,4 @@
-"""What the transport reports, and what a replica does about it."""
+"""Handles the events that the transport reports to a replica."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -12,7 +12,7 @@ from podling.controlplane.replica.running import ReplicaDependencies, Running
 from podling.controlplane.replica.transport import SnapshotRefused
 
 PATIENCE_GROWTH = 1.5
-"""By how much longer each wait for a cluster to begin is than the one before."""
+"""Factor by which each wait for a new cluster's first leader is longer than the previous one."""
 
 
 class PeerEvents:
@@ -28,7 +28,7 @@ class PeerEvents:
         self._rng = dependencies.rng
         self._campaign: asyncio.TimerHandle | None = None
         self._patience = config.heartbeat_interval
-        """How long to wait for the first leader, in seconds."""
+        """Seconds to wait for the first leader before campaigning again."""
         self._committed_before = running.node.raft.log.committed
 
     @property
@@ -51,12 +51,14 @@ class PeerEvents:
             self._campaign_in(rank * self._config.heartbeat_interval / 2)
 
     def started(self) -> None:
-        """A single member need not wait for peers."""
+        """Campaign immediately if this is the only voter, since there are no peers to wait for."""
         if self._running.node.configuration.voters == {self._config.member_id}:
             self.campaign_first()
 
     def campaign_first(self) -> None:
-        """A cluster that starts need not wait for a leader it cannot have."""
+        """Campaign without waiting for the election timeout, because a starting cluster has no
+        leader yet.
+        """
         driver = self._running.driver
         if self._begun or driver.stopped or driver.stalled:
             return
@@ -71,7 +73,9 @@ class PeerEvents:
 
     @property
     def _begun(self) -> bool:
-        """Whether a leader has been at work since this member was started."""
+        """Whether any entry has been committed since this member started, which shows a working
+        leader.
+        """
         return self._running.node.raft.log.committed > self._committed_before
 
     def _campaign_in(self, delay: float) -> None:

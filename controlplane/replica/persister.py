@@ -1,7 +1,7 @@
-"""Group commit: one write at a time, and everything that comes meanwhile in the next.
+"""Group commit: one log write at a time, with everything that arrives meanwhile in the next.
 
-The disk syncs in a worker beside the event loop, so that a leader replicates while it writes and a
-slow disk does not stall the loop. What may only be said when it is on disk is handed back in order.
+The disk syncs in a worker outside the event loop, so that a leader replicates while it writes and a
+slow disk does not stall the loop. Readies are handed back in order once they are on disk.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ class Persister:
         self._began = 0.0
         """Event loop time at which the write under way was begun."""
         self._overdue = False
-        """What `hangs` saw the last time."""
+        """Whether the write was already overdue at the previous call of `hangs`."""
         self._failed = False
 
     @property
@@ -43,23 +43,24 @@ class Persister:
         return not self._busy and not self._held
 
     def hangs(self, now: float, patience: float) -> bool:
-        """Whether the write under way takes longer than `patience` seconds; asked at every tick.
+        """Whether the current write is taking longer than `patience` seconds. Call this at every
+        tick.
 
-        One look is not enough: if it was this process that stood still, the write may have ended
-        long ago, and the event loop comes to that only after the tick.
+        It must be overdue at two calls in a row. If this process was paused, the write may have
+        ended long ago, and the event loop learns that only after the tick.
         """
         overdue = self._busy and now - self._began >= patience
         before, self._overdue = self._overdue, overdue
         return overdue and before
 
     def add(self, ready: Ready) -> None:
-        """Write what `ready` wants written, behind all that was added before."""
+        """Queue the writes of `ready`, after all that were added before."""
         self._held.append(ready)
         if not self._busy:
             self._begin()
 
     def run(self, job: Job) -> None:
-        """Run another job of the log's writer, behind the writes begun so far."""
+        """Run another job of the log's writer, after the writes started so far."""
         self._worker.submit(job, lambda error: self._call(self._job_done, error))
 
     def _begin(self) -> None:
@@ -75,7 +76,9 @@ class Persister:
         self._worker.submit(job, lambda error: self._call(self._done, batch, error))
 
     def _call(self, callback: Callable[..., None], *arguments: object) -> None:
-        """From the worker's thread to the event loop, unless that is gone."""
+        """Schedule a callback on the event loop from the worker's thread, unless the loop is
+        closed.
+        """
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(callback, *arguments)
 

@@ -1,13 +1,13 @@
-"""When to submit the proposals that are queued.
+"""Decides when to submit queued proposals, so that they form large batches.
 
-What a batch costs, in messages, writes to disk and turns of the loop, hardly depends on its size.
-So while one is on its way the next gathers, as in group commit. And when one is done, those who
-were answered are likely to ask again, one by one and within a moment: as many as there were are
-waited for, for a fraction of what a commit takes.
+The cost of a batch, in messages, disk writes and loop iterations, hardly depends on its size. So
+while one batch is in flight, the next one gathers, as in group commit. When a batch is done, its
+clients are likely to send their next requests within a moment, so the batcher waits for that many
+proposals, for a fraction of the time that a commit takes.
 
-    clients                     1 . . . 1 . . . 1         each asks again when it is answered
+    clients                     1 . . . 1 . . . 1         each sends again when it is answered
     submitted, one client       1       1       1         nothing to gather
-    sixteen, at once            1 15 1 15 1 15            the first goes alone, the others behind it
+    sixteen, immediately        1 15 1 15 1 15            the first goes alone, the others after it
     sixteen, gathered           1 15 16 16 16 16
 """
 
@@ -15,25 +15,28 @@ import asyncio
 from collections.abc import Callable
 
 MAX_DELAY = 0.005
-"""The longest delay of a proposal, in seconds: round trips may be slow, or no more may come."""
+"""Longest delay of a proposal, in seconds, since round trips may be slow or no more may come."""
 DELAY_EACH = 0.00025
-"""Seconds for each proposal of the last batch, for which those that come after it are waited for;
-about what it takes a client over gRPC to be answered and ask again."""
+"""Seconds to wait for the next batch, per proposal in the last one. It is about the time that a
+gRPC client needs to get a response and send its next request.
+"""
 
 
 class ProposalBatcher:
-    """Decides for one replica; `wake` is called when what is held may go."""
+    """Decides when one replica submits its queued proposals. `wake` is called when a delay has
+    ended.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, wake: Callable[[], None]) -> None:
         self._loop = loop
         self._wake = wake
         self._last = 0
-        """How many were submitted the last time."""
+        """Number of proposals in the last submitted batch."""
         self._timer: asyncio.TimerHandle | None = None
         self._until = 0.0
-        """When the timer fires."""
+        """The event loop time at which the timer fires."""
         self._behind_others = False
-        """Whether the timer runs because others are on their way."""
+        """Whether the timer is running because another batch is in flight."""
 
     def hold(self, queued: int, *, in_flight: bool) -> bool:
         """Whether to delay the queued proposals a moment longer, given their number."""
@@ -54,7 +57,7 @@ class ProposalBatcher:
         self.stop()
 
     def stop(self) -> None:
-        """Hold nothing any more."""
+        """Cancel the timer, so that nothing is held back any more."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None

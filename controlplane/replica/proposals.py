@@ -1,15 +1,15 @@
-"""Proposals of this replica: from the call that proposes to the result of applying.
+"""Tracks this replica's proposals, from the proposing call to the result of applying them.
 
-A command travels in an envelope with the proposer's id, new at every start, and a sequence number,
-so that every replica sees whose it is, and the one that proposed it finds the caller.
+A command is wrapped in an envelope with a sequence number and the proposer's ID, which is new at
+every start. So every replica sees whose command it is, and the proposer can find its caller.
 
-A proposal is bound to the term in which it was appended by this replica or passed on: a leader of
-another term refuses it. Entries' terms never decrease along a log. So when an entry of a later term
-is applied and the proposal has not been, it is lost for certain, and may be proposed again:
+A proposal is bound to the term in which this replica appended or forwarded it, and a leader of
+another term refuses it. Terms never decrease along a log. So if an entry of a later term is applied
+before the proposal, the proposal is certainly lost, and may be proposed again:
 
-    submitted in term 3     entry of term 3 applied, the proposal's own   -> its result
-                            entry of term 4 applied                       -> lost: queued again
-                            time is up                                    -> unknown
+    submitted in term 3     the proposal's own entry is applied     -> its result
+                            an entry of term 4 is applied           -> lost: queued again
+                            the deadline passes                     -> outcome unknown
 """
 
 import asyncio
@@ -33,21 +33,21 @@ _COMMAND_AT = _HEAD.size + _SEQUENCE.size
 
 
 class UnknownEnvelope(ValueError):
-    """A committed command in an envelope of a newer version."""
+    """A committed command has an envelope version that this release does not know."""
 
 
 @dataclass(slots=True, eq=False)
 class Proposal:
-    """One command on its way."""
+    """One proposed command that awaits its result."""
 
     sequence: int
     data: bytes
     """The command in its envelope."""
     future: "asyncio.Future[object]"
     deadline: float
-    """Event loop time."""
+    """The deadline, on the event loop's clock."""
     patient: bool = False
-    """It may wait for the leader's next heartbeat."""
+    """Whether the proposal may wait for the leader's next heartbeat."""
     term: int = 0
     """The term in which it was submitted; 0 while it is queued."""
 
@@ -73,37 +73,37 @@ class Proposals:
         self._max_bytes = max_bytes
         self._max_command_bytes = max_command_bytes
         self.failed = 0
-        """How many ended without a result."""
+        """Number of proposals that ended without a result."""
         self._sequence = 0
         self._bytes = 0
         self._queue: deque[Proposal] = deque()
-        """Not submitted yet."""
+        """The proposals that have not been submitted yet."""
         self._submitted: dict[int, Proposal] = {}
-        """By sequence."""
+        """The submitted proposals, by sequence number."""
         self._forwarded: dict[int, list[Proposal]] = {}
-        """By the number of the request to the leader."""
+        """The proposals forwarded to the leader, by request number."""
 
     def __len__(self) -> int:
         return len(self._queue) + len(self._submitted)
 
     @property
     def waiting(self) -> bool:
-        """Whether any are queued."""
+        """Whether any proposals are queued."""
         return bool(self._queue)
 
     @property
     def queued(self) -> int:
-        """How many are queued."""
+        """The number of queued proposals."""
         return len(self._queue)
 
     @property
     def patient(self) -> bool:
-        """Whether all that are queued may wait for the leader's next heartbeat."""
+        """Whether all queued proposals may wait for the leader's next heartbeat."""
         return all(each.patient for each in self._queue)
 
     @property
     def in_flight(self) -> bool:
-        """Whether any are submitted and not applied yet."""
+        """Whether any proposals are submitted but not applied yet."""
         return bool(self._submitted)
 
     def add(
@@ -130,7 +130,7 @@ class Proposals:
         return proposal
 
     def forget(self, proposal: Proposal) -> None:
-        """The caller has stopped waiting for it."""
+        """Drop a proposal whose caller has stopped waiting."""
         if proposal.term:
             if self._submitted.pop(proposal.sequence, None) is not None:
                 self._release(proposal)
@@ -139,7 +139,9 @@ class Proposals:
             self._release(proposal)
 
     def take(self, max_bytes: int) -> list[Proposal]:
-        """The first in the queue, at least one, as far as `max_bytes` go."""
+        """Take proposals from the head of the queue, up to `max_bytes` in total but at least
+        one.
+        """
         taken: list[Proposal] = []
         size = 0
         while self._queue:
@@ -150,13 +152,15 @@ class Proposals:
         return taken
 
     def requeue(self, proposals: list[Proposal]) -> None:
-        """To the head of the line, in their order: they have not been written."""
+        """Put proposals that were not written back at the head of the queue, in their order."""
         for proposal in proposals:
             proposal.term = 0
         self._queue.extendleft(reversed(proposals))
 
     def submitted(self, proposals: list[Proposal], term: int, request: int) -> None:
-        """They are in this replica's log (`request` 0) or on their way to the leader of `term`."""
+        """Record that proposals are in this replica's log (`request` 0) or forwarded to `term`'s
+        leader.
+        """
         for proposal in proposals:
             proposal.term = term
             self._submitted[proposal.sequence] = proposal
@@ -164,13 +168,13 @@ class Proposals:
             self._forwarded[request] = proposals
 
     def refused(self, request: int) -> None:
-        """The leader has not taken them."""
+        """Requeue the forwarded proposals of a request that the leader refused."""
         proposals = self._forwarded.pop(request, [])
         again = [each for each in proposals if self._submitted.pop(each.sequence, None) is not None]
         self.requeue(again)
 
     def applied(self, data: bytes, result: object) -> None:
-        """The command in this envelope was applied; wake its proposer, if that waits here."""
+        """Deliver the result of an applied command to its caller, if this replica proposed it."""
         if not data.startswith(self._head):
             return
         (sequence,) = _SEQUENCE.unpack_from(data, _HEAD.size)
@@ -181,7 +185,9 @@ class Proposals:
                 proposal.future.set_result(result)
 
     def entered_term(self, term: int) -> None:
-        """An entry of `term` was applied: what was submitted in an earlier one is lost."""
+        """Requeue the proposals submitted before `term`, which are lost now that an entry of it is
+        applied.
+        """
         lost = [each for each in self._submitted.values() if each.term < term]
         for proposal in lost:
             del self._submitted[proposal.sequence]
@@ -193,14 +199,16 @@ class Proposals:
         self.requeue(lost)
 
     def outcome_unknown(self, reason: str) -> None:
-        """What was submitted may or may not have been applied."""
+        """Fail all submitted proposals with ProposalTimeout, since they may or may not have been
+        applied.
+        """
         for proposal in list(self._submitted.values()):
             self._fail(proposal, ProposalTimeout(reason))
         self._submitted.clear()
         self._forwarded.clear()
 
     def expire(self, now: float) -> None:
-        """Answer those whose time is up."""
+        """Fail the proposals whose deadline has passed."""
         while self._forwarded and self._is_over(next(iter(self._forwarded))):
             del self._forwarded[next(iter(self._forwarded))]
         for proposal in [each for each in self._submitted.values() if each.deadline <= now]:

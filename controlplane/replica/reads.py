@@ -1,11 +1,11 @@
-"""Reads that wait for an index at which they are linearizable.
+"""Batches the reads that wait for a read index, at which they are linearizable.
 
-At most one request is under way; all reads that come meanwhile share the next one. So a thousand
-readers cost as much as one.
+At most one request to the leader is in flight, and all reads that arrive meanwhile share the next
+one. So a thousand readers cost as much as one.
 
-A request may be lost, so one that is not answered for a while is made again, under a new number.
-The answer to the first one may be late only, and is as good: it counts for every read that waited
-when that request was made. Or else no read would ever end where answers take longer than patience.
+A request may be lost, so one without a response is repeated after a while, under a new number. A
+late response to the first request is still valid for every read that was waiting when it was made.
+Otherwise no read would ever finish where responses take longer than the retry interval.
 """
 
 import asyncio
@@ -19,13 +19,13 @@ from podling.controlplane.replica.errors import NoLeader, ReplicaError
 
 @dataclass(slots=True, eq=False)
 class Read:
-    """One caller."""
+    """One caller that waits for a read index."""
 
     future: "asyncio.Future[int]"
     deadline: float
-    """Event loop time."""
+    """The deadline, on the event loop's clock."""
     request: int = 0
-    """The first request that was made for it; 0 while it is queued."""
+    """The number of the first request made for this read; 0 while it is queued."""
 
 
 class Reads:
@@ -35,7 +35,7 @@ class Reads:
         """Requests have numbers above `numbered_from`."""
         self._queue: list[Read] = []
         self._request = numbered_from
-        """Number of the request under way, or of the last."""
+        """The number of the current or last request."""
         self._under_way = False
         self._sent: list[Read] = []
         self._sent_at = 0.0
@@ -45,7 +45,7 @@ class Reads:
 
     @property
     def waiting(self) -> bool:
-        """Whether any wait for a request to be made."""
+        """Whether any reads are waiting for a request to be made."""
         return bool(self._queue or self._sent) and not self._under_way
 
     def add(self, read: Read) -> None:
@@ -65,7 +65,7 @@ class Reads:
         return self._request
 
     def answered(self, request: int, index: int, applied: int) -> None:
-        """The leader has confirmed `request` at `index`."""
+        """Record that the leader has confirmed `request` at `index`."""
         for read in self._sent:
             if read.request <= request:
                 heapq.heappush(self._confirmed, (index, next(self._order), read))
@@ -74,22 +74,22 @@ class Reads:
         self.applied(applied)
 
     def applied(self, index: int) -> None:
-        """Everything up to `index` is applied."""
+        """Finish the confirmed reads whose index has now been applied."""
         while self._confirmed and self._confirmed[0][0] <= index:
             at, _, read = heapq.heappop(self._confirmed)
             if not read.future.done():
                 read.future.set_result(at)
 
     def retry(self) -> None:
-        """The request under way may never be answered."""
+        """Allow a new request, because the one in flight may never get a response."""
         self._under_way = False
 
     def sent_before(self, time: float) -> bool:
-        """Whether a request is under way since before `time`."""
+        """Whether a request has been in flight since before `time`."""
         return self._under_way and self._sent_at < time
 
     def expire(self, now: float) -> None:
-        """Answer those whose time is up."""
+        """Fail the reads whose deadline has passed."""
         late = NoLeader("no leader confirmed itself in time")
         self._queue = _without_expired(self._queue, now, late)
         self._sent = _without_expired(self._sent, now, late)
@@ -107,7 +107,7 @@ class Reads:
 
 
 def _without_expired(reads: Iterable[Read], now: float, error: ReplicaError) -> list[Read]:
-    """Those that may wait on; the others get `error`."""
+    """Fail the expired reads with `error`, and return the others."""
     kept: list[Read] = []
     for read in reads:
         if read.future.done():

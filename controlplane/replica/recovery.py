@@ -1,4 +1,4 @@
-"""What a replica begins with: what is on its disk or, at a first start, its settings."""
+"""Loads a replica's initial state from its disk or, at a first start, from its settings."""
 
 from podling.controlplane.raft.messages import SnapshotMeta
 from podling.controlplane.raft.quorum import Configuration
@@ -13,10 +13,10 @@ from podling.controlplane.wal.snapshot_file import SnapshotPart
 
 
 def recover(config: ReplicaConfig, state_machine: StateMachine, data_dir: DataDir) -> Recovered:
-    """Read the directory back, and the state machine's state with it.
+    """Read back the data directory, and restore the state machine from its snapshot.
 
-    A first start writes down who the members are, as a snapshot of no state at entry 0: from then
-    on that and the log say so, whatever the configuration lists. Raises DataDirectoryError.
+    A first start records the members as an empty snapshot at entry 0. From then on, the snapshot
+    and the log define the membership, whatever the settings list. Raises DataDirectoryError.
     """
     new = is_new(data_dir)
     first = first_configuration(config, new=new)
@@ -32,7 +32,7 @@ def recover(config: ReplicaConfig, state_machine: StateMachine, data_dir: DataDi
 
 
 def is_new(data_dir: DataDir) -> bool:
-    """Whether nothing was ever written here."""
+    """Whether the data directory has neither a log nor a snapshot yet."""
     disk = data_dir.disk
     return not disk.list_files(data_dir.log_path) and not snapshot_file.names(
         disk, data_dir.snapshots_path
@@ -50,7 +50,7 @@ def first_configuration(config: ReplicaConfig, *, new: bool) -> Configuration:
 
 
 def save_members(data_dir: DataDir, first: Configuration) -> None:
-    """Write who the members are when the cluster begins."""
+    """Record a new cluster's first members as an empty snapshot at entry 0."""
     snapshot = SnapshotMeta(configuration=first)
     part = SnapshotPart(data_dir.disk, data_dir.snapshots_path, snapshot)
     cluster_id = data_dir.identity.cluster_id
@@ -60,7 +60,9 @@ def save_members(data_dir: DataDir, first: Configuration) -> None:
 
 
 def _check_members(config: ReplicaConfig, recovered: Recovered, data_dir: DataDir) -> None:
-    """What is stored counts, but may lack addresses if no change of members was ever made."""
+    """Check that the settings list every stored member if the stored configuration has no
+    addresses.
+    """
     stored = recovered.stored.snapshot.configuration
     unknown = stored.members - config.members.keys()
     if unknown and not stored.context:

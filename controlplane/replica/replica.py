@@ -1,4 +1,4 @@
-"""A replica: one member of a group that agrees on a sequence of commands."""
+"""The replica: one member of a Raft group that agrees on a sequence of commands."""
 
 import asyncio
 import logging
@@ -31,12 +31,12 @@ log = logging.getLogger(__name__)
 
 
 class Replica:
-    """Replicates commands to its peers and applies what is committed to a state machine.
+    """Replicates commands to its peers and applies the committed ones to a state machine.
 
-    `fatal` is called when the replica cannot continue: a disk that fails, a state machine that
-    raises. From then on it writes, sends and applies nothing more, and the process should end.
+    `fatal` is called when the replica cannot continue, because its disk failed or its state machine
+    raised. From then on it writes, sends and applies nothing, and the process should end.
 
-    Every `timeout` is in seconds; without one it is `ReplicaConfig.request_timeout`.
+    Every `timeout` is in seconds, and defaults to `ReplicaConfig.request_timeout`.
     """
 
     def __init__(
@@ -67,12 +67,16 @@ class Replica:
 
     @property
     def applied_index(self) -> int:
-        """The last entry applied here; raises ReplicaStopped before start and after stop."""
+        """The index of the last entry applied here. Raises ReplicaStopped unless the replica is
+        running.
+        """
         return self._require_running().driver.applied_index
 
     @property
     def unapplied(self) -> int:
-        """Entries known to be committed and not applied here yet; raises as `applied_index`."""
+        """The number of committed entries not yet applied here. Raises ReplicaStopped unless
+        running.
+        """
         running = self._require_running()
         return running.node.raft.log.committed - running.driver.applied_index
 
@@ -83,20 +87,22 @@ class Replica:
 
     @property
     def leads(self) -> bool:
-        """Whether this replica leads and has applied all that was committed before it did."""
+        """Whether this replica is the leader and has applied everything committed before its
+        term.
+        """
         return self._running is not None and self._running.driver.leads
 
     @property
     def node(self) -> RawNode | None:
-        """The core while it runs; read-only, for observers."""
+        """The Raft core, for read-only observation; None unless the replica is running."""
         return None if self._running is None else self._running.node
 
     async def start(self) -> None:
-        """Read back what is on disk, restore the state machine, join the peers.
+        """Read the data directory, restore the state machine, and connect to the peers.
 
-        Returns when this replica takes part; a leader may not be known yet (`leader_known`).
-        Raises DataDirectoryError if the directory is in use, damaged, or another member's,
-        MemberRemoved if this member was removed, and TransportError if it cannot listen.
+        Returns once this replica takes part, which may be before a leader is known
+        (`leader_known`). Raises DataDirectoryError if the directory is in use, damaged, or another
+        member's, MemberRemoved if this member was removed, and TransportError if it cannot listen.
         """
         self._running = await Running.begin(
             self._config, self._dependencies, self._roster, self._leader_changed
@@ -114,7 +120,7 @@ class Replica:
         receiver.started()
 
     async def stop(self) -> None:
-        """Hand leadership over if this replica has it, then give everything back."""
+        """Hand over leadership if this replica has it, then release all resources."""
         running = self._running
         if running is None:
             return
@@ -128,15 +134,15 @@ class Replica:
     async def propose(
         self, command: bytes, *, timeout: float | None = None, patient: bool = False
     ) -> object:
-        """Replicate `command`; return what applying it returned on this replica.
+        """Replicate `command`, and return the result of applying it on this replica.
 
-        May be called on any replica; it waits up to `timeout` seconds, for a leader too. What is
-        certain not to have been written (the leader changed meanwhile) is proposed again within
-        that time. Raises NoLeader, TooManyProposals, ProposalTooLarge, NotForLearners or
-        ReplicaStopped (nothing was written), or ProposalTimeout (unknown).
+        It may be called on any replica, and waits up to `timeout` seconds, including for a leader.
+        A command that was certainly not written, because the leader changed, is proposed again
+        within that time. Raises NoLeader, TooManyProposals, ProposalTooLarge, NotForLearners or
+        ReplicaStopped if nothing was written, and ProposalTimeout if the outcome is unknown.
 
-        `patient`: the leader may hold it until its next heartbeat. All that are held go through the
-        log in one piece, in messages that are sent anyway.
+        With `patient`, the leader may hold the command until its next heartbeat. All held commands
+        then go through the log as one batch, in messages that are sent anyway.
         """
         running = self._require_running()
         self._check_votes()
@@ -151,7 +157,7 @@ class Replica:
             raise
 
     async def read_index(self, *, timeout: float | None = None) -> int:
-        """Wait until this replica has applied all that was committed when this was called.
+        """Wait until this replica has applied everything that was committed before this call.
 
         Reading the state machine right after is linearizable (Raft thesis, section 6.4). Returns
         the index. Raises NoLeader if no leader could confirm itself within `timeout` seconds, and
@@ -162,14 +168,15 @@ class Replica:
         return await running.read_index(self._deadline(timeout))
 
     async def catch_up(self, *, timeout: float | None = None) -> int:
-        """As `read_index`, and for learners too: what they then have is the present, at that time.
+        """Like `read_index`, but also allowed on a learner, which is then up to date as of the
+        call.
 
         Raises NoLeader and ReplicaStopped.
         """
         return await self._require_running().read_index(self._deadline(timeout))
 
     def status(self) -> ReplicaStatus:
-        """What this replica knows now; raises ReplicaStopped before start and after stop."""
+        """Return this replica's current status. Raises ReplicaStopped unless it is running."""
         running = self._require_running()
         raft = running.node.raft
         return ReplicaStatus(
@@ -197,9 +204,10 @@ class Replica:
         )
 
     def common_command_version(self) -> int:
-        """The newest version of commands that every member understands, as far as is known now.
+        """Return the newest command version that every member is known to understand.
 
-        0 unless all of them are connected: who is away may come back as an older program.
+        It is 0 unless all members are connected, since an absent one may come back with an older
+        release.
         """
         theirs = self._dependencies.transport.command_versions()
         others = self._roster.membership.members.keys() - {self._config.member_id}
@@ -212,10 +220,11 @@ class Replica:
     async def transfer_leadership(
         self, to: int | None = None, *, timeout: float | None = None
     ) -> int:
-        """Make another member the leader; `None` picks the one that is furthest.
+        """Make member `to` the leader, or the most up-to-date voter if None, and return the new
+        leader's ID.
 
-        Returns the new leader's id. May be called on any replica. Raises NoLeader if it did not
-        happen within `timeout` seconds, ValueError if `to` is not a member that votes.
+        It may be called on any replica. Raises NoLeader if the transfer did not happen within
+        `timeout` seconds, and ValueError if `to` is not a voter.
         """
         if to is not None and to not in self._roster.membership.voters:
             raise ValueError(f"{to:x} is not a member that votes")
@@ -235,11 +244,12 @@ class Replica:
         return leader
 
     def subscribe_leadership(self, callback: OnLeadership) -> Callable[[], None]:
-        """Call back whenever this replica begins or ceases to lead; returns the way to end that.
+        """Call `callback` whenever this replica gains or loses leadership; return the unsubscribe
+        function.
 
-        It begins to lead when the first entry of its term is applied here, so that a new leader
-        has applied everything that was acknowledged before. Called from the event loop; must not
-        raise.
+        Leadership begins when the first entry of its term is applied here, so a new leader has
+        applied everything that was acknowledged before. The callback runs on the event loop and
+        must not raise.
         """
         return self._leadership.subscribe(callback)
 
@@ -259,29 +269,29 @@ class Replica:
         return self._roster.membership
 
     def subscribe_membership(self, callback: OnMembership) -> Callable[[], None]:
-        """Call back with the members whenever they change; returns the way to end that.
+        """Call `callback` with the membership whenever it changes; return the unsubscribe function.
 
-        Called from the event loop; must not raise.
+        The callback runs on the event loop and must not raise.
         """
         return self._roster.subscribe(callback)
 
     async def add_member(
         self, member_id: int, member: Member, *, timeout: float | None = None
     ) -> Membership:
-        """Add a member, a voter or a learner; return the members with it.
+        """Add a voter or a learner, and return the new membership.
 
-        It is to be started after that, with `ReplicaConfig.join`. All changes of membership may be
-        asked of any replica and are done when they return; each raises NoLeader or
-        MembershipRefused (nothing was changed), or ProposalTimeout (unknown). This one raises
-        MemberExists, MemberRemoved, PeerUrlExists, TooManyLearners, NotEnoughStarted,
-        UnhealthyCluster and OldMembers of the latter.
+        The member must be started afterward, with `ReplicaConfig.join`. Every membership change may
+        be requested on any replica and is complete when it returns. Each raises NoLeader or
+        MembershipRefused if nothing was changed, or ProposalTimeout if the outcome is unknown. The
+        refusals of this one are MemberExists, MemberRemoved, PeerUrlExists, TooManyLearners,
+        NotEnoughStarted, UnhealthyCluster and OldMembers.
         """
         return await self._changes.add(member_id, member, self._deadline(timeout))
 
     async def remove_member(self, member_id: int, *, timeout: float | None = None) -> Membership:
-        """Remove a member for good, this one perhaps; return those that are left.
+        """Permanently remove a member, which may be this one, and return the remaining membership.
 
-        The removed one ends when it hears of it. Raises MemberNotFound, MemberRemoved,
+        The removed member stops when it learns of this. Raises MemberNotFound, MemberRemoved,
         NotEnoughStarted, UnhealthyCluster or OldMembers.
         """
         return await self._changes.remove(member_id, self._deadline(timeout))
@@ -289,11 +299,11 @@ class Replica:
     async def update_member(
         self, member_id: int, peer_urls: tuple[str, ...], *, timeout: float | None = None
     ) -> Membership:
-        """The member is reached elsewhere. Raises MemberNotFound, PeerUrlExists or OldMembers."""
+        """Change a member's peer URLs. Raises MemberNotFound, PeerUrlExists or OldMembers."""
         return await self._changes.update(member_id, peer_urls, self._deadline(timeout))
 
     async def promote_member(self, member_id: int, *, timeout: float | None = None) -> Membership:
-        """Let a learner vote.
+        """Promote a learner to a voter.
 
         Raises MemberNotFound, MemberNotLearner, LearnerNotReady, NotEnoughStarted or OldMembers.
         """
@@ -306,14 +316,16 @@ class Replica:
         return await self._changes.publish(name, client_urls, self._deadline(timeout))
 
     def _successor(self) -> int:
-        """The transferee: the most up-to-date connected voter; 0 if not leading."""
+        """Return the most up-to-date connected voter, to hand leadership to; 0 if this is not the
+        leader.
+        """
         status = self.status()
         candidates = status.connected & self._roster.membership.voters
         peers = {peer: each for peer, each in status.peers.items() if peer in candidates}
         return max(peers, key=lambda peer: (peers[peer].match_index, -peer), default=0)
 
     def _deadline(self, timeout: float | None) -> float:
-        """By the event loop's clock."""
+        """Convert a timeout to a deadline on the event loop's clock."""
         seconds = self._config.request_timeout if timeout is None else timeout
         return asyncio.get_running_loop().time() + seconds
 
@@ -334,7 +346,9 @@ class Replica:
             )
 
     def _members_changed(self, _: Membership) -> None:
-        """If this replica was removed: stay long enough for the others to know it, then end."""
+        """If this replica was removed, stop it after a delay that lets the others learn of the
+        removal.
+        """
         running = self._running
         if running is not None and self._roster.removed:
             running.fail_after(

@@ -1,4 +1,4 @@
-"""A replica between start and stop: its parts, wired together."""
+"""The parts of a running replica, wired together from its start to its stop."""
 
 import asyncio
 import logging
@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ReplicaDependencies:
-    """The dependencies of a replica."""
+    """The state machine, disk, transport, rng and failure callback that a replica is given."""
 
     state_machine: StateMachine
     disk: Disk
@@ -46,7 +46,7 @@ class ReplicaDependencies:
 
 
 class Running:
-    """One run of a replica."""
+    """The parts of a replica that exist between one start and the following stop."""
 
     def __init__(
         self,
@@ -134,7 +134,7 @@ class Running:
         return running
 
     async def read_index(self, deadline: float) -> int:
-        """Wait until all that was committed before is applied; raises NoLeader at `deadline`."""
+        """Wait until everything committed so far is applied here. Raises NoLeader at `deadline`."""
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self.reads.add(Read(future, deadline))
         self.driver.wake()
@@ -145,7 +145,7 @@ class Running:
         return known.name if known is not None and known.name else f"member {member:x}"
 
     def fail_after(self, delay: float, error: Exception) -> None:
-        """Fail with `error` after this many seconds, counted from the last call."""
+        """Fail with `error` after `delay` seconds. A later call restarts the delay."""
         if self._ending is not None:
             self._ending.cancel()
         self._ending = asyncio.get_running_loop().call_later(delay, self.driver.fail, error)
@@ -185,7 +185,7 @@ class Running:
             self._tasks.spawn(self._snapshot(), name="snapshot")
 
     def _restored(self) -> None:
-        """The file that the leader has sent counts as one's own do."""
+        """Remove old snapshot files, since the one received from the leader counts like our own."""
         self._tasks.spawn(self.snapshots.remove_old(), name="remove-old-snapshots")
 
     async def _snapshot(self) -> None:
@@ -207,7 +207,9 @@ class Running:
         self._persister.run(self._writer.remove_before(min(saved.older, compact_to) + 1))
 
     def _compact_to(self, point: SnapshotMeta) -> int:
-        """The last entry that need not stay in the log behind a snapshot."""
+        """Return the last index that can be compacted after a snapshot, keeping entries for
+        catching up.
+        """
         log = self.node.raft.log
         first = max(point.index - self._config.catch_up_entries + 1, log.first_index)
         if first > point.index:

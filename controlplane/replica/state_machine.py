@@ -1,46 +1,46 @@
-"""What a replica replicates (Raft paper, section 2: replicated state machines)."""
+"""The interface of the state machine that a replica replicates (Raft paper, section 2)."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any, Protocol
 
 
 class StateMachine(Protocol):
-    """Deterministic: the same commands in the same order give the same state on every replica.
+    """A deterministic state machine: the same commands in the same order give the same state.
 
-    It is called from the event loop, never concurrently, and may not await; `load` alone may run
-    in another thread.
+    It is called from the event loop, never concurrently, and may not await. Only `load` may run in
+    another thread.
     """
 
     @property
     def command_version(self) -> int:
-        """The newest version of commands that this one understands, from 1 on; never changes.
+        """The newest command version that this state machine understands: a constant, at least 1.
 
-        It is announced to peers, so that nothing is proposed that a member would have to stop at.
+        It is announced to peers, so that no command is proposed that a member could not apply.
         """
 
     def apply(self, index: int, term: int, command: bytes) -> object:
-        """Carry out the committed `command` of the log entry (`index`, `term`).
+        """Apply the committed `command` of the log entry (`index`, `term`), and return its result.
 
-        The result goes to the proposer, on the replica where it was proposed. What the
-        command itself does wrong (an unknown lease, say) is a result too; raising means that this
-        replica cannot go on, and ends it.
+        The result goes to the proposer, on the replica where it was proposed. An error of the
+        command itself, such as an unknown lease, is a result too. Raising an exception stops this
+        replica.
         """
 
     def snapshot(self) -> Iterator[bytes]:
-        """The whole state as of now, in chunks.
+        """Return the whole current state, in chunks.
 
-        Drawn from lazily while later commands are applied, which must not change what it yields.
+        The chunks are read lazily while later commands are applied, which must not change them.
         """
 
     def load(self, chunks: Iterable[bytes]) -> Any:
-        """Build the state of a snapshot; for `take`. Neither reads nor changes the present one.
+        """Build the state of a snapshot for `take`, without reading or changing the current state.
 
         That may take seconds, so it may run in another thread while commands are applied. Raises
         ValueError if the chunks are damaged or of a newer format.
         """
 
     def take(self, state: Any) -> None:
-        """Replace the whole state by one that `load` has built.
+        """Replace the whole state with one that `load` has built.
 
-        Raises ValueError, with the state unchanged, if this member cannot go on with it.
+        Raises ValueError, leaving the state unchanged, if this member cannot use it.
         """

@@ -1,4 +1,4 @@
-"""What a replica says about itself."""
+"""The status that a replica reports about itself."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -6,31 +6,31 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class PeerStatus:
-    """What a leader knows about one follower."""
+    """The replication status of one follower, as its leader knows it."""
 
     match_index: int
     """Last entry known to be on the follower's disk."""
     state: str
-    """`probe`, `replicate` or `snapshot`."""
+    """The replication state: `probe`, `replicate` or `snapshot`."""
     active: bool
-    """Heard from within the last election timeout."""
+    """Whether the follower has responded within the last election timeout."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaStatus:
-    """A snapshot of one replica's state, as `podling status` prints it."""
+    """The status of one replica at one moment, as `podling status` prints it."""
 
     name: str
     member_id: int
     cluster_id: int
     role: str
-    """`leader`, `follower`, `candidate` or `pre-candidate`."""
+    """The Raft role: `leader`, `follower`, `candidate` or `pre-candidate`."""
     term: int
     leader_id: int
-    """0 if no leader is known."""
+    """The leader's member ID; 0 if no leader is known."""
     commit_index: int
     applied_index: int
-    """Never above `commit_index`."""
+    """The last applied index, which is never above `commit_index`."""
     first_index: int
     """Oldest entry still in the log."""
     last_index: int
@@ -39,15 +39,19 @@ class ReplicaStatus:
     connected: frozenset[int]
     """Peers to which a stream is open."""
     peers: Mapping[int, PeerStatus]
-    """Empty unless this replica leads."""
+    """The status of each follower; empty unless this replica is the leader."""
     leader_changes: int
-    """How often another leader became known since the start."""
+    """Number of leader changes seen since the replica started."""
     pending_proposals: int
-    """Proposals of this replica that wait for their result."""
+    """Number of this replica's proposals that await their result."""
     failed_proposals: int
-    """Those that ended without one: refused, lost, or unknown."""
+    """Number of proposals that ended without a result: refused, lost, or with an unknown
+    outcome.
+    """
     learner: bool = False
-    """Gets the log and has no vote; serves reads of its own state only."""
+    """Whether this is a learner, which receives the log, has no vote and serves only local
+    reads.
+    """
 
     @property
     def is_leader(self) -> bool:

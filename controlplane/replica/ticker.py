@@ -1,8 +1,8 @@
-"""Raft's ticks from the event loop's clock.
+"""Generates Raft's ticks from the event loop's clock.
 
-However late a tick comes, it counts once. After a stall of the loop the messages that came
-meanwhile are handled first: the tick is put off by one interval, once, so that a busy member does
-not mistake its own pause for a failure of the leader.
+A tick counts once, however late it comes. After the loop has stalled, the tick is postponed once by
+one interval, so that the messages that arrived meanwhile are handled first. That way a busy member
+does not mistake its own pause for a failure of the leader.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 
 class Ticker:
-    """Calls back at a steady pace."""
+    """Calls a callback at a fixed interval."""
 
     def __init__(self, interval: float, on_tick: Callable[[], None]) -> None:
         self._interval = interval

@@ -1,4 +1,4 @@
-"""How replicas reach each other, as far as the driver cares."""
+"""The interface of the transport between replicas, as the driver sees it."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from typing import Protocol
@@ -12,7 +12,7 @@ class TransportError(Exception):
 
 
 class QueryFailed(Exception):
-    """A peer could not be reached, or cannot answer; the text says why."""
+    """A peer could not be reached, or cannot answer a query. The message says why."""
 
 
 #: Answers what a peer's state machine asks (`Transport.query`). Raises QueryFailed.
@@ -20,60 +20,60 @@ QueryHandler = Callable[[bytes], Awaitable[bytes]]
 
 
 class Receiver(Protocol):
-    """The replica's side: what a transport reports. All are called from the event loop."""
+    """The callbacks through which a transport reports to its replica, all on the event loop."""
 
     @property
     def command_version(self) -> int:
-        """Announced to peers when a link is opened (see `StateMachine`)."""
+        """The command version to announce to peers when a link is opened (see `StateMachine`)."""
 
     @property
     def membership(self) -> Membership:
-        """What a joining member receives."""
+        """The membership to send to a member that is joining."""
 
     def received(self, messages: Sequence[Message]) -> None:
-        """Messages from one peer, in the order in which it sent them."""
+        """Handle messages from one peer, in the order in which it sent them."""
 
     def connected(self, peer: int) -> None:
-        """The ways to `peer` and back are open."""
+        """Report that the streams to and from `peer` are both open."""
 
     def unreachable(self, peer: int) -> None:
-        """Messages to `peer` were lost, or the link to it broke."""
+        """Report that messages to `peer` were lost, or that the link to it broke."""
 
     def removed(self, peer: int) -> None:
-        """`peer` says that this member was removed from the cluster."""
+        """Report that, according to `peer`, this member was removed from the cluster."""
 
     async def snapshot_kept(self, message: InstallSnapshot, size: int) -> int:
-        """How much of this file of `size` bytes need not be sent.
+        """Return how many bytes of this snapshot file of `size` bytes arrived on an earlier stream.
 
-        That is what came of a stream that broke. A peer that may still be sending the file is not
-        listened to any more. Raises SnapshotRefused if it will not be taken.
+        Any transfer still in progress is aborted. Raises SnapshotRefused if the snapshot is not
+        wanted.
         """
 
     async def snapshot_offered(
         self, message: InstallSnapshot, offset: int, size: int, chunks: AsyncIterator[bytes]
     ) -> None:
-        """A peer streams a snapshot file from `offset` on; return when all of it is safe on disk.
+        """Receive a snapshot file from `offset` on, and return when all of it is safely on disk.
 
-        Its `size` is 0 if the peer has not said it. Raises SnapshotRefused if it is not taken, or
-        the stream ends too early.
+        `size` is 0 if the peer did not announce it. Raises SnapshotRefused if the snapshot is not
+        wanted, or if the stream ends too early.
         """
 
     def snapshot_sent(self, peer: int, ok: bool) -> None:
-        """A snapshot has been streamed to `peer`, or that failed."""
+        """Report that streaming a snapshot to `peer` has ended, and whether it succeeded."""
 
 
 class SnapshotRefused(Exception):
-    """An offered snapshot is not taken; the text says why."""
+    """The receiver does not accept an offered snapshot. The message says why."""
 
 
 class SnapshotFile(Protocol):
-    """A snapshot file as its sender has it. Both may raise OSError."""
+    """A snapshot file on the sender's side. Both methods may raise OSError."""
 
     async def size(self) -> int:
-        """Of the whole file, in bytes."""
+        """Return the size of the whole file in bytes."""
 
     def read(self, offset: int) -> AsyncIterator[bytes]:
-        """Its bytes from `offset` on."""
+        """Yield the file's bytes from `offset` on."""
 
 
 class Transport(Protocol):
@@ -83,16 +83,16 @@ class Transport(Protocol):
     """
 
     query_handler: QueryHandler | None
-    """Answers what peers `query`; set by the transport's owner."""
+    """The handler that answers peers' queries; set by the transport's owner."""
 
     def set_members(
         self, members: Mapping[int, Member], removed: frozenset[int], version: int
     ) -> None:
-        """Reach these members from now on, and no others; before `start`, and whenever they change.
+        """Set the members to talk to. Call this before `start`, and whenever they change.
 
-        A caller that was `removed` is notified of that. Any other caller that is not among the
-        members is refused, unless it knows a newer list (`version`, see `Membership`) in which it
-        may be: a member that was away for long knows none of those who came meanwhile.
+        A caller that is in `removed` is told so. Any other caller that is not a member is refused,
+        unless it knows a newer membership (`version`, see `Membership`) that may include it: a
+        member that was away for long does not know those that were added meanwhile.
         """
 
     async def start(self, receiver: Receiver) -> None:
@@ -105,19 +105,22 @@ class Transport(Protocol):
         """Send each message to its `to`. Never waits: what cannot be queued is dropped."""
 
     async def query(self, peer: int, request: bytes, timeout: float) -> bytes:
-        """What the peer's `query_handler` says within `timeout` seconds. Raises QueryFailed."""
+        """Return the response of the peer's `query_handler` within `timeout` seconds. Raises
+        QueryFailed.
+        """
 
     def send_snapshot(self, message: InstallSnapshot, file: SnapshotFile) -> None:
-        """Stream a snapshot file to `message.to`, ending in `Receiver.snapshot_sent`.
+        """Stream a snapshot file to `message.to`, and report the outcome to
+        `Receiver.snapshot_sent`.
 
-        What the receiver has kept of an earlier stream is not sent again.
+        Bytes that the receiver has kept from an earlier stream are not sent again.
         """
 
     def connected_peers(self) -> frozenset[int]:
-        """Peers to and from which the ways are open now."""
+        """Return the peers whose streams are open in both directions."""
 
     def command_versions(self) -> Mapping[int, int]:
-        """What each of the connected peers has announced as its `command_version`."""
+        """Return the `command_version` that each connected peer has announced."""
 
     def wire_versions(self) -> Mapping[int, int]:
-        """Which version of messages is spoken with each of the connected peers (`wire`)."""
+        """Return the wire version in use with each connected peer (see `wire`)."""

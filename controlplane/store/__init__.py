@@ -1,16 +1,16 @@
 """The MVCC key-value store behind the etcd v3 API.
 
-What may live here: etcd's data model and semantics, and its gRPC frontend. Keys and values are
-bytes without meaning; nothing here knows of Kubernetes, of consensus beyond proposing a command and
-requesting a read index, or of files.
+This package holds etcd's data model and semantics, and its gRPC frontend. Keys and values are
+opaque bytes. Nothing here knows of Kubernetes, of files, or of consensus beyond proposing a command
+and requesting a read index.
 
-The floors, each importing only those below it:
+Each layer imports only those below it:
 
 * `store_server`: the wiring of one member.
 * `etcd/`: the gRPC frontend. `messages` (our values <-> protobuf), `rpc_*`, `grpc_listener`.
-* `store`: the asynchronous façade. Decoded request in, response out; free of the gRPC library.
-* `housekeeping`, `authentication` (with `token_providers`), `alarms`: parts of it; `proposer` is
-  their way to the replicas.
-* `machine/`: what the members replicate. Pure: no clock, rng, sockets or asyncio.
-* the vocabulary: `requests`, `auth_requests`, `key_values`, `errors`; `client_calls` counts
+* `store`: the asynchronous facade, from decoded request to response, without the gRPC library.
+* `housekeeping`, `authentication` (with `token_providers`), `alarms`: parts of the facade, which
+  reach the replicas through `proposer`.
+* `machine/`: the replicated state. Pure: no clock, rng, sockets or asyncio.
+* Shared types: `requests`, `auth_requests`, `key_values`, `errors`; `client_calls` counts calls.
 """

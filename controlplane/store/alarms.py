@@ -1,10 +1,9 @@
-"""Raising, listing and taking back alarms (etcd: server/etcdserver/corrupt.go, v3rpc/quota.go).
+"""Raises, lists and disarms alarms (etcd: server/etcdserver/corrupt.go, v3rpc/quota.go).
 
-The quota is each member's own: whichever finds itself over it raises NOSPACE for the cluster.
-
-Corruption is found by comparing: the leader has its checksum replicated, and every member compares
-its own at the same revision. The leader is taken to be right, so it is the other that raises
-CORRUPT for itself.
+Each member has its own quota, and one that exceeds it raises NOSPACE for the whole cluster.
+Corruption is found by comparison: the leader replicates its checksum, and every member compares its
+own at the same revision. The leader is assumed to be right, so a member that differs raises CORRUPT
+for itself.
 """
 
 import asyncio
@@ -25,7 +24,7 @@ log = logging.getLogger(__name__)
 
 
 class StoreAlarms:
-    """One member's part in them."""
+    """Checks one member's quota and consistency, and raises and lists the cluster's alarms."""
 
     def __init__(
         self,
@@ -44,11 +43,11 @@ class StoreAlarms:
         self._checked_revision = 0
         self._comparing = False
         self._raising: set[rq.Alarm] = set()
-        """Proposed, and not applied yet."""
+        """The alarms that have been proposed but not applied yet."""
         machine.on_hash_check = self._compare_soon
 
     def raised(self) -> list[rq.Alarm]:
-        """As this member knows them, which may lag behind."""
+        """Return the active alarms as this member knows them, which may be slightly out of date."""
         return self._machine.alarms.listed()
 
     async def handle(
@@ -63,13 +62,15 @@ class StoreAlarms:
         return rq.AlarmResponse(self._machine.store.revision, listed)
 
     async def check_space(self) -> None:
-        """Raise the alarm, and NoSpace, if this member is over its quota."""
+        """Raise the NOSPACE alarm and the NoSpace error if this member is over its quota."""
         if self._machine.store.size > self._quota:
             await self._raise(rq.AlarmType.NOSPACE)
             raise errors.NoSpace
 
     async def check_quota(self) -> None:
-        """Raise the alarm if this member exceeds its quota, wherever the writes came from."""
+        """Raise the NOSPACE alarm if this member is over its quota, whichever member took the
+        writes.
+        """
         store = self._machine.store
         if store.revision != self._checked_revision:
             self._checked_revision = store.revision
@@ -77,7 +78,7 @@ class StoreAlarms:
                 await self._raise(rq.AlarmType.NOSPACE)
 
     async def compare(self) -> None:
-        """Have every member compare its keys with this one's. For the leader."""
+        """Have every member compare its keys with this one's. Only the leader calls this."""
         store = self._machine.store
         revision, compact_revision = store.revision, store.compact_revision
         try:
@@ -130,7 +131,7 @@ class StoreAlarms:
 
 
 async def checksum_of(store: Mvcc, revision: int) -> int:
-    """The checksum of the keys as of `revision`, letting others run meanwhile.
+    """Return the checksum of the keys as of `revision`, yielding to the event loop as it works.
 
     Raises Compacted and FutureRevision.
     """

@@ -1,4 +1,4 @@
-"""Requests and responses of etcd's Auth service, decoded (etcd: authpb/auth.proto, rpc.proto).
+"""The decoded requests and responses of etcd's Auth service (etcd: authpb/auth.proto, rpc.proto).
 
 A password never gets this far: what is replicated and kept is its bcrypt hash.
 """
@@ -10,11 +10,13 @@ from typing import NamedTuple
 
 
 class Identity(NamedTuple):
-    """The caller, as a member has established it from a token or a certificate."""
+    """The user behind a request, as a member determined it from a token or a certificate."""
 
     user: str
     auth_revision: int
-    """Of the auth store when it was established; older than a change, it is established again."""
+    """The auth revision when the user was identified. After a later change it must be identified
+    again.
+    """
 
 
 class PermissionType(IntEnum):
@@ -24,7 +26,7 @@ class PermissionType(IntEnum):
 
 
 class Permission(NamedTuple):
-    """A range of keys, in the terms of `requests`, and what may be done with them."""
+    """A range of keys, written as in `requests`, and whether it may be read, written or both."""
 
     type: PermissionType
     key: bytes
@@ -40,7 +42,9 @@ class AuthDisableRequest(NamedTuple):
 
 
 class AuthenticateRequest(NamedTuple):
-    """The member that receives the request has checked the password."""
+    """A request to register a login token. The receiving member has already checked the
+    password.
+    """
 
     name: str
     token_hash: bytes
@@ -51,7 +55,7 @@ class UserAddRequest(NamedTuple):
     name: str
     password_hash: bytes
     no_password: bool = False
-    """The user cannot log in, only show a certificate."""
+    """Whether the user cannot log in with a password, and can only present a certificate."""
 
 
 class UserDeleteRequest(NamedTuple):
@@ -111,7 +115,7 @@ AuthChange = (
 
 
 class AuthResponse(NamedTuple):
-    """Of every change."""
+    """The response to every change of users, roles or the auth setting."""
 
     revision: int
 
@@ -139,7 +143,7 @@ class RoleGetResponse(NamedTuple):
 
 
 class NamesResponse(NamedTuple):
-    """All users, or all roles, sorted."""
+    """The sorted names of all users, or of all roles."""
 
     revision: int
     names: Sequence[str]

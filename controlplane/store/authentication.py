@@ -1,8 +1,8 @@
-"""Users, roles and logging in, as the frontends use them (etcd: server/etcdserver/v3_server.go).
+"""Users, roles and logins, as the frontends use them (etcd: server/etcdserver/v3_server.go).
 
-The caller's identity is established once, by the receiving member (`identify`), and goes along with
-the request as an `Identity`; what it may do is checked where the request is carried out. While
-authentication is not enabled there are no identities, and everything is allowed.
+The receiving member identifies the caller once (`identify`), and the `Identity` goes along with the
+request. Permissions are checked where the request is carried out. While authentication is disabled,
+there are no identities and everything is allowed.
 """
 
 import base64
@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 
 class Authentication:
-    """One member's. Every method raises StoreError, in etcd's words."""
+    """One member's authentication and user management. Every method raises etcd's StoreErrors."""
 
     def __init__(
         self,
@@ -40,13 +40,13 @@ class Authentication:
         return self._machine.auth.enabled
 
     def root(self) -> Identity | None:
-        """As whom this process itself acts: it may do everything."""
+        """Return the identity with which this process itself acts, which may do everything."""
         return self._machine.auth.root()
 
     async def identify(self, token: str = "", certificate_name: str = "") -> Identity | None:
-        """The identity behind this token, or else behind the name in a verified certificate.
+        """Return the identity for a token, or else for the name in a verified certificate.
 
-        None while authentication is not enabled, and for a caller without credentials. Raises
+        Returns None while authentication is disabled, and for a caller without credentials. Raises
         InvalidAuthToken.
         """
         shown = await self._tokens.identity_of(token) if token else None
@@ -59,7 +59,7 @@ class Authentication:
         return shown
 
     def forget_old_tokens(self, index: int) -> None:
-        """Know none of the tokens that were given out up to the log entry at `index`."""
+        """Invalidate all tokens that were issued up to the log entry at `index`."""
         self._machine.tokens.forget_up_to(index)
 
     def check_authenticated(self, user: Identity | None) -> None:
@@ -67,11 +67,11 @@ class Authentication:
         self._machine.auth.check_authenticated(user)
 
     def check_admin(self, user: Identity | None) -> None:
-        """Only those with the role root. Raises UserEmpty, UserNotFound and PermissionDenied."""
+        """Require a user with the role root. Raises UserEmpty, UserNotFound or PermissionDenied."""
         self._machine.auth.check_admin(user)
 
     async def authenticate(self, name: str, password: str) -> rq.AuthenticateResponse:
-        """Give out a token, which all members know from then on.
+        """Check a password and issue a token, which all members accept from then on.
 
         Raises AuthNotEnabled, AuthFailed, NoPasswordUser and VerifyOnly.
         """
@@ -97,7 +97,9 @@ class Authentication:
     async def change(
         self, request: rq.AuthChange, *, user: Identity | None = None
     ) -> rq.AuthResponse:
-        """Carry out any change that has no password in it."""
+        """Replicate a change of users, roles or the auth setting that involves no plain-text
+        password.
+        """
         return await self._proposer.propose(request, user)  # type: ignore[no-any-return]
 
     async def user_add(
@@ -109,7 +111,9 @@ class Authentication:
         no_password: bool = False,
         user: Identity | None = None,
     ) -> rq.AuthResponse:
-        """`hashed_password` is a bcrypt hash in base64; it counts if there is no password."""
+        """Add a user. `hashed_password` is a bcrypt hash in base64, used if there is no
+        `password`.
+        """
         self.check_admin(user)
         password_hash = b""
         if not no_password:
@@ -124,7 +128,9 @@ class Authentication:
         hashed_password: str = "",
         user: Identity | None = None,
     ) -> rq.AuthResponse:
-        """As `user_add`; without either, no password fits any more."""
+        """Change a user's password, given as for `user_add`. With neither form, no password works
+        any more.
+        """
         self.check_admin(user)
         password_hash = b""
         if password or hashed_password:
@@ -137,7 +143,9 @@ class Authentication:
         return rq.AuthStatusResponse(self._machine.store.revision, auth.enabled, auth.revision)
 
     async def user_get(self, name: str, *, user: Identity | None = None) -> rq.UserGetResponse:
-        """Every user may read their own record."""
+        """Return a user's roles. Administrators may read any user, and every user may read their
+        own.
+        """
         await self._proposer.linearize()
         if user is None or user.user != name:
             self.check_admin(user)
@@ -149,7 +157,9 @@ class Authentication:
         return rq.NamesResponse(self._machine.store.revision, sorted(self._machine.auth.users))
 
     async def role_get(self, name: str, *, user: Identity | None = None) -> rq.RoleGetResponse:
-        """Every user may read the roles granted to them."""
+        """Return a role's permissions. Administrators may read any role, and users those granted to
+        them.
+        """
         await self._proposer.linearize()
         if not self._machine.auth.has_role(user, name):
             self.check_admin(user)

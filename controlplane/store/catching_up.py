@@ -1,7 +1,8 @@
-"""A member that has just started knows the past: what is on its disk, as far as it knows that this
-was committed. So it serves no client before it has taken part in the cluster (etcd: readyNotify).
+"""Keeps a restarted member from serving stale reads until it has caught up (etcd: readyNotify).
 
-Learners as well as voters catch up with the leader; without a quorum there is none, and they wait.
+A member that has just started knows only what its disk shows as committed. So both learners and
+voters serve no client until they have caught up with the leader. Without a quorum there is no
+leader, and they wait.
 """
 
 import asyncio
@@ -13,12 +14,15 @@ from podling.controlplane.replica.replica import Replica
 log = logging.getLogger(__name__)
 
 FIRST_ATTEMPT = 2.0
-"""Seconds after which it is logged what is missing; each attempt takes twice as long as the last,
-since on an overloaded machine an answer may."""
+"""Seconds until the first attempt times out and logs what is missing. Each further attempt waits
+twice as long, since an overloaded machine may respond slowly.
+"""
 
 
 class CatchingUp:
-    """One member's, once; any number may wait for it."""
+    """Catches one member up with the leader once after startup. Any number of callers may wait for
+    it.
+    """
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
@@ -28,9 +32,9 @@ class CatchingUp:
         self._patience = FIRST_ATTEMPT
 
     async def wait(self) -> bool:
-        """Return when all is applied here that was committed when this was first called.
+        """Wait until this member has applied everything that was committed before the first call.
 
-        However long that takes; False if the member stops before.
+        There is no timeout. Returns False if the member stops first.
         """
         async with self._turn:
             try:
@@ -52,7 +56,7 @@ class CatchingUp:
         return True
 
     def _missing(self) -> str:
-        """What this member waits for."""
+        """Describe what this member is waiting for, for the log."""
         if self._replica.leader:
             return "this member has not caught up with the leader"
         others = self._replica.membership.members.keys() - {self._replica.member_id}

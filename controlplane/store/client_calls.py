@@ -1,6 +1,6 @@
-"""How many calls clients made, by method and how each ended; and how much they sent and were sent.
+"""Counts clients' calls by method and outcome, and the bytes that they sent and received.
 
-Numbers alone, so that counting costs a call next to nothing; `metrics` exports them.
+These are plain numbers, so that counting adds almost nothing to a call. `metrics` exports them.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ _KINDS = {
 
 
 class MethodCalls:
-    """Those of one method."""
+    """The call counters of one gRPC method."""
 
     __slots__ = ("failures", "kind", "method", "service", "started", "succeeded")
 
@@ -28,14 +28,14 @@ class MethodCalls:
         """`path` is `/package.Service/Method`."""
         self.service, _, self.method = path.removeprefix("/").partition("/")
         self.kind = _KINDS[streams_in, streams_out]
-        """As Prometheus has it for gRPC: `unary`, `bidi_stream`."""
+        """The gRPC type as Prometheus labels it, such as `unary` or `bidi_stream`."""
         self.started = 0
         self.succeeded = 0
         self.failures: Counter[str] = Counter()
-        """By the name of gRPC's status code."""
+        """The number of failed calls, by the name of their gRPC status code."""
 
     def failed(self, error: BaseException) -> None:
-        """A call ended with this."""
+        """Count a call that failed with this error."""
         if isinstance(error, StoreError):
             self.failures[error.status] += 1
         elif isinstance(error, asyncio.CancelledError):
@@ -45,19 +45,19 @@ class MethodCalls:
 
 
 class ClientCalls:
-    """Those of all listeners of one member."""
+    """The call counters of all listeners of one member."""
 
     __slots__ = ("methods", "received_bytes", "sent_bytes")
 
     def __init__(self) -> None:
         self.methods: dict[str, MethodCalls] = {}
-        """By path."""
+        """The counters of each method, by path."""
         self.received_bytes = 0
-        """Of messages, without what carries them."""
+        """Total bytes of the received messages, excluding transport overhead."""
         self.sent_bytes = 0
 
     def of(self, path: str, *, streams_in: bool, streams_out: bool) -> MethodCalls:
-        """To be called once, when the method is bound."""
+        """Return a method's counters. Call this once, when the method is bound."""
         known = self.methods.get(path)
         if known is None:
             known = MethodCalls(path, streams_in=streams_in, streams_out=streams_out)

@@ -1,7 +1,7 @@
-"""The members of the cluster, as clients see and change them (etcd: server/etcdserver, member.go).
+"""The cluster's members, as clients list and change them (etcd: server/etcdserver, member.go).
 
-The replica keeps and changes them; this puts its refusals into etcd's words, and checks and orders
-what clients give.
+The replica stores and changes the membership. This module validates and sorts clients' input, and
+translates the replica's refusals into etcd's errors.
 """
 
 from collections.abc import Awaitable, Callable, Iterable
@@ -34,14 +34,16 @@ _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
 
 
 class Added(NamedTuple):
-    """A member that was added, and all members with it."""
+    """The ID of a newly added member, and the membership that includes it."""
 
     member_id: int
     membership: Membership
 
 
 class ClusterMembers:
-    """Lists and changes them. Every method raises StoreError, in etcd's words."""
+    """Lists and changes the cluster's members for clients. Every method raises etcd's
+    StoreErrors.
+    """
 
     def __init__(self, replica: Replica, new_id: Callable[[], int], *, timeout: float) -> None:
         """`new_id` draws random numbers; `timeout` bounds each change, in seconds."""
@@ -51,17 +53,17 @@ class ClusterMembers:
 
     @property
     def now(self) -> Membership:
-        """As this member knows them, which may lag behind."""
+        """The membership as this member knows it, which may be slightly out of date."""
         return self._replica.membership
 
     @property
     def own_id(self) -> int:
-        """Member id of this one."""
+        """This member's ID."""
         return self._replica.member_id
 
     @property
     def others(self) -> list[int]:
-        """Member ids of all but this one."""
+        """The IDs of all other members."""
         return sorted(self._replica.membership.members.keys() - {self._replica.member_id})
 
     @property
@@ -71,21 +73,21 @@ class ClusterMembers:
 
     @property
     def term(self) -> int:
-        """Raft's, as this member knows it; 0 while it does not run."""
+        """The Raft term as this member knows it; 0 while it is not running."""
         node = self._replica.node
         return 0 if node is None else node.term
 
     @property
     def is_learner(self) -> bool:
-        """Whether this member has no vote, so that it serves its own state only."""
+        """Whether this member is a learner, which has no vote and serves only its local state."""
         member = self._replica.membership.members.get(self._replica.member_id)
         return member is not None and member.learner
 
     async def add(self, peer_urls: Iterable[str], *, learner: bool) -> Added:
-        """Add a member that has yet to be started. Its id is derived as by etcd, which takes the
-        time where a random number is taken here.
+        """Add a member that has yet to be started.
 
-        Raises BadMemberUrls, PeerUrlExists, TooManyLearners, NotEnoughStarted, UnhealthyCluster.
+        Its ID is derived as in etcd, but from a random number instead of the time. Raises
+        BadMemberUrls, PeerUrlExists, TooManyLearners, NotEnoughStarted or UnhealthyCluster.
         """
         urls = _checked(peer_urls)
         member_id = bootstrap.member_id_of(urls, f"{self._new_id():x}")
@@ -94,18 +96,20 @@ class ClusterMembers:
         return Added(member_id, await self._changed(change))
 
     async def remove(self, member_id: int) -> Membership:
-        """Raises MemberNotFound, NotEnoughStarted and UnhealthyCluster."""
+        """Remove a member. Raises MemberNotFound, NotEnoughStarted or UnhealthyCluster."""
         change = self._replica.remove_member(member_id, timeout=self._timeout)
         return await self._changed(change)
 
     async def update(self, member_id: int, peer_urls: Iterable[str]) -> Membership:
-        """Raises MemberNotFound, BadMemberUrls and PeerUrlExists."""
+        """Change a member's peer URLs. Raises MemberNotFound, BadMemberUrls or PeerUrlExists."""
         urls = _checked(peer_urls)
         change = self._replica.update_member(member_id, urls, timeout=self._timeout)
         return await self._changed(change)
 
     async def promote(self, member_id: int) -> Membership:
-        """Raises MemberNotFound, MemberNotLearner, LearnerNotReady and NotEnoughStarted."""
+        """Promote a learner. Raises MemberNotFound, MemberNotLearner, LearnerNotReady or
+        NotEnoughStarted.
+        """
         change = self._replica.promote_member(member_id, timeout=self._timeout)
         return await self._changed(change)
 
@@ -123,7 +127,9 @@ class ClusterMembers:
 
 
 def _checked(peer_urls: Iterable[str]) -> tuple[str, ...]:
-    """In order. Raises BadMemberUrls unless each is a scheme, a host and a port, and no more."""
+    """Return the URLs sorted. Raises BadMemberUrls unless each is just a scheme, a host and a
+    port.
+    """
     urls = tuple(sorted(url.strip() for url in peer_urls))
     if not urls or not all(map(_is_member_url, urls)):
         raise errors.BadMemberUrls

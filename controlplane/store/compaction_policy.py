@@ -1,8 +1,8 @@
-"""When the store forgets history by itself, and how much of it: etcd's two modes. Pure.
+"""Decides when and how far the store compacts its history, in etcd's two automatic modes. Pure.
 
-`Periodic` keeps what happened within a time: it notes the revision ten times an hour (or a period,
-if that is shorter) and forgets what is older than the period. `ByRevision` keeps a number of
-revisions, and looks every five minutes. Source: etcd, server/etcdserver/api/v3compactor.
+`Periodic` keeps the history of a period of time. It samples the revision ten times an hour (or per
+period, if that is shorter) and compacts what is older than the period. `ByRevision` keeps a number
+of revisions, and checks every five minutes. Source: etcd, server/etcdserver/api/v3compactor.
 """
 
 from collections import deque
@@ -12,7 +12,7 @@ from podling.aiokit import durations
 
 HOUR = 3600.0
 SAMPLES = 10
-"""Of the revision, in each interval between two compactions."""
+"""Number of times that the revision is sampled between two compactions."""
 REVISION_INTERVAL = 300.0
 
 PERIODIC = "periodic"
@@ -20,19 +20,19 @@ REVISION = "revision"
 
 
 class Policy(Protocol):
-    """Decides what to forget. Times are in seconds of one clock."""
+    """Decides which revisions to compact. Times are in seconds on one clock."""
 
     interval: float
-    """How often to `look`, beginning at once."""
+    """Seconds between calls of `look`, the first of which is immediate."""
 
     def look(self, now: float, revision: int, *, leading: bool) -> int:
-        """The revision up to which to forget now, when the store is at `revision`; 0: none.
+        """Return the revision to compact to now, given the store's current `revision`; 0 for none.
 
-        A follower compacts nothing, but is prepared to go on as the next leader.
+        A follower compacts nothing, but keeps track so that it can continue as the next leader.
         """
 
     def compacted(self, now: float, revision: int) -> None:
-        """History up to `revision` has been compacted, by this member or earlier by another."""
+        """Record that history up to `revision` has been compacted, by this member or another."""
 
 
 class Periodic:
@@ -74,9 +74,9 @@ class ByRevision:
 
 
 def parse_retention(mode: str, text: str) -> float:
-    """Seconds of history to keep, or revisions, by `mode`; 0: all of it. Raises ValueError.
+    """Parse a retention into seconds or revisions, depending on `mode`; 0 keeps all history.
 
-    A bare number is of hours, or of revisions.
+    A bare number means hours in periodic mode, and revisions otherwise. Raises ValueError.
     """
     if mode not in (PERIODIC, REVISION):
         raise ValueError(f"the mode must be {PERIODIC} or {REVISION}, not {mode!r}")

@@ -1,4 +1,4 @@
-"""Forgets history by a policy, on the member that leads."""
+"""Compacts the store's history automatically, on the leader, according to a policy."""
 
 import asyncio
 import logging
@@ -14,7 +14,9 @@ log = logging.getLogger(__name__)
 
 
 class Compactor:
-    """A component, to be started after the store; every member has one, and the leader's acts."""
+    """The component that compacts history. Every member starts one after its store; the leader's
+    acts.
+    """
 
     name = "compactor"
 
@@ -47,7 +49,7 @@ class Compactor:
             await asyncio.sleep(policy.interval)
 
     async def _compact(self, revision: int) -> bool:
-        """Whether history up to `revision` is gone now."""
+        """Compact up to `revision`, and return whether that history is gone now."""
         try:
             root = self._store.auth.root()
             await self._store.compact(rq.CompactionRequest(revision), user=root)

@@ -1,17 +1,19 @@
-"""What the store refuses to do, in etcd's own words (etcd: api/v3rpc/rpctypes/error.go).
+"""The store's errors, with etcd's exact messages (etcd: api/v3rpc/rpctypes/error.go).
 
-Clients match on these texts, so they are part of the protocol. `status` is the name of the gRPC
-status code that travels with the text; the store itself does not know the gRPC library.
+Clients match on these messages, so they are part of the protocol. `status` is the name of the gRPC
+status code that goes with each; the store itself does not use the gRPC library.
 
-An error that is the outcome of a replicated command is returned, not raised, by the state machine
-(it is as much a result as a response is), and raised by the façade.
+When an error is the outcome of a replicated command, the state machine returns it like any other
+result, and the facade raises it.
 """
 
 from typing import ClassVar
 
 
 class StoreError(Exception):
-    """Base of everything the store refuses. Nothing changed, unless a subclass says otherwise."""
+    """The base of all errors of the store. Nothing was changed, unless a subclass says
+    otherwise.
+    """
 
     status: ClassVar[str] = "UNKNOWN"
     text: ClassVar[str] = "etcdserver: unknown error"
@@ -102,7 +104,7 @@ class RequestTooLarge(StoreError):
 
 
 class TooManyRequests(StoreError):
-    """The bound of proposals in flight is reached; nothing was proposed."""
+    """Too many requests are in flight; nothing was proposed."""
 
     status = "RESOURCE_EXHAUSTED"
     text = "etcdserver: too many requests"
@@ -121,14 +123,14 @@ class LeaderChanged(StoreError):
 
 
 class Timeout(StoreError):
-    """No outcome in time. A write may have happened, or may still happen: it is unknown."""
+    """The request timed out. A write may have happened, or may still happen."""
 
     status = "UNAVAILABLE"
     text = "etcdserver: request timed out"
 
 
 class Stopped(StoreError):
-    """This member is going down. A write under way may have happened: it is unknown."""
+    """This member is shutting down. A write in progress may or may not have happened."""
 
     status = "UNAVAILABLE"
     text = "etcdserver: server stopped"
@@ -189,7 +191,7 @@ class RoleEmpty(StoreError):
 
 
 class AuthFailed(StoreError):
-    """Wrong password, no such user: which of them is not revealed."""
+    """The user does not exist or the password is wrong. The error does not reveal which."""
 
     status = "INVALID_ARGUMENT"
     text = "etcdserver: authentication failed, invalid user ID or password"
@@ -233,50 +235,58 @@ class AuthNotEnabled(StoreError):
 
 
 class InvalidAuthToken(StoreError):
-    """Unknown here, or not used for too long: log in again."""
+    """The token is unknown here, or has expired from disuse. The client must log in again."""
 
     status = "UNAUTHENTICATED"
     text = "etcdserver: invalid auth token"
 
 
 class VerifyOnly(StoreError):
-    """This member has only the public key for tokens: log in at one that has the private key. etcd
-    has no status of its own for it."""
+    """This member has only the public key for tokens, so the client must log in at one that has the
+    private key. etcd has no status of its own for this.
+    """
 
     text = "auth: token signing attempted with verify-only key"
 
 
 class InvalidAuthManagement(StoreError):
-    """It would leave no user who can manage users, or it is no range of keys."""
+    """The change would leave no user who can manage users, or names an invalid key range."""
 
     status = "INVALID_ARGUMENT"
     text = "etcdserver: invalid auth management"
 
 
 class AuthOldRevision(StoreError):
-    """Users or roles changed between the request and its turn, or since a signed token was given
-    out: ask again, or log in again."""
+    """Users or roles changed before the request was applied, or since its signed token was issued.
+    The client must retry, or log in again.
+    """
 
     status = "INVALID_ARGUMENT"
     text = "etcdserver: revision of auth store is old"
 
 
 class Corrupt(StoreError):
-    """Members were found to differ; nothing more is written until an operator has looked."""
+    """Members were found to have different data. Nothing is written until an operator disarms the
+    alarm.
+    """
 
     status = "DATA_LOSS"
     text = "etcdserver: corrupt cluster"
 
 
 class EmptyWatchRange(StoreError):
-    """Travels as the reason of a cancelled watch, not as a status."""
+    """The watch's key range is empty. This is sent as the reason of a cancelled watch, not as a
+    status.
+    """
 
     status = "INVALID_ARGUMENT"
     text = "mvcc: watcher range is empty"
 
 
 class DuplicateWatchID(StoreError):
-    """Travels as the reason of a cancelled watch, not as a status."""
+    """The watch ID is already in use. This is sent as the reason of a cancelled watch, not as a
+    status.
+    """
 
     status = "INVALID_ARGUMENT"
     text = "mvcc: duplicate watch ID provided on the WatchStream"
@@ -289,7 +299,7 @@ class SessionExpired(StoreError):
 
 
 class ElectionNotLeader(StoreError):
-    """The caller does not lead the election, or no more."""
+    """The caller is not, or is no longer, the leader of the election."""
 
     text = "election: not leader"
 
@@ -323,14 +333,14 @@ class BadMemberUrls(StoreError):
 
 
 class NotEnoughStarted(StoreError):
-    """With the change, members that were never started could keep the others from agreeing."""
+    """After the change, too few members would ever have been started to form a quorum."""
 
     status = "FAILED_PRECONDITION"
     text = "etcdserver: re-configuration failed due to not enough started members"
 
 
 class UnhealthyCluster(StoreError):
-    """Members are away, and the change could cost the quorum."""
+    """Some members are disconnected, so the change could cost the quorum."""
 
     status = "UNAVAILABLE"
     text = "etcdserver: unhealthy cluster"
@@ -352,14 +362,16 @@ class TooManyLearners(StoreError):
 
 
 class NotForLearners(StoreError):
-    """This member has no vote and serves reads of its own state only; ask another."""
+    """This member is a learner, which serves only local reads. The client must ask another
+    member.
+    """
 
     status = "FAILED_PRECONDITION"
     text = "etcdserver: rpc not supported for learner"
 
 
 class NotLeader(StoreError):
-    """Only the leader does that; ask it."""
+    """Only the leader serves this request, and this member is not the leader."""
 
     status = "FAILED_PRECONDITION"
     text = "etcdserver: not leader"

@@ -1,9 +1,8 @@
-"""A member's background work, each part in a task of its own.
+"""A member's background work, with each part in its own task.
 
-A revocation or an alarm may wait seconds for a quorum; freeing history must not wait with it.
-
-Every member: free compacted history, forget old tokens, look at its size. The leader: revoke
-expired leases, raise the cluster's version, have the members compared.
+A revocation or an alarm may wait seconds for a quorum, and must not hold up freeing history. Every
+member frees compacted history, forgets old tokens and checks its size. The leader also revokes
+expired leases, raises the cluster's version and starts the consistency checks.
 """
 
 import asyncio
@@ -23,16 +22,16 @@ from podling.controlplane.store.proposer import Proposer
 log = logging.getLogger(__name__)
 
 SWEEP_SLICE = 500
-"""Changes of compacted history, or keys of a replaced store, freed between two turns of the event
-loop."""
+"""Number of compacted changes, or keys of a replaced store, to free before yielding to the loop."""
 
 EXPIRY_BATCH = 500
-"""Expired leases revoked at a time: with the default interval somewhat less than 1000 a second, at
-which etcd draws the line too (server/lease/lessor.go)."""
+"""Most expired leases revoked at a time. With the default interval that is just under 1000 a
+second, which is etcd's limit too (server/lease/lessor.go).
+"""
 
 
 class Housekeeping:
-    """One member's; started and stopped with its store."""
+    """Runs one member's background tasks. It is started and stopped with its store."""
 
     def __init__(
         self,
@@ -61,11 +60,11 @@ class Housekeeping:
             self._tasks.spawn(self._compare(), name="corrupt-check")
 
     def stop(self) -> None:
-        """The tasks are their owner's to end."""
+        """Unsubscribe from leadership changes. The tasks are cancelled by their owner."""
         self._unsubscribe()
 
     async def sweep(self) -> None:
-        """Free all of what is compacted."""
+        """Free the memory of all compacted history."""
         while self._machine.store.unswept:
             swept = self._machine.store.sweep(SWEEP_SLICE)
             # A snapshot or hash under way holds everything in place for a while.

@@ -1,9 +1,9 @@
-"""A member that starts compares its keys with those of the others before it serves clients.
+"""Compares a starting member's keys with those of its peers, before it serves clients.
 
-etcd: server/etcdserver/corrupt.go, InitialCheck (--experimental-initial-corrupt-check). A member
-that differs does not start, so that no client reads corrupt data from it. Peers that it cannot
-reach it does not wait for, and what was compacted in between it cannot compare: as in etcd both are
-only said.
+A member that differs does not start, so that no client reads corrupt data from it. As in etcd, a
+peer that is unreachable, or has compacted differently, is skipped with a warning.
+
+Source: etcd, server/etcdserver/corrupt.go, InitialCheck (--experimental-initial-corrupt-check).
 """
 
 import asyncio
@@ -21,15 +21,15 @@ from podling.controlplane.store.store import Store
 log = logging.getLogger(__name__)
 
 ANSWER_SECONDS = 30.0
-"""How long a peer may take; it reads all its keys."""
+"""Seconds that a peer may take to respond, since it hashes all its keys."""
 
 
 class InconsistentData(Exception):
-    """This member's keys are not those of the others."""
+    """This member's keys differ from those of its peers."""
 
 
 def query_handler(store: Store) -> QueryHandler:
-    """A member's answer to a starting peer."""
+    """Return the handler that answers a starting peer's request for this member's checksum."""
 
     async def answer(question: bytes) -> bytes:
         try:
@@ -47,7 +47,9 @@ def query_handler(store: Store) -> QueryHandler:
 
 
 class InitialCheck:
-    """A component; started after the store, and before what serves clients."""
+    """The component that runs the initial corruption check. Start it after the store, before
+    listeners.
+    """
 
     name = "initial-corrupt-check"
 
@@ -56,7 +58,7 @@ class InitialCheck:
         self._transport = transport
 
     async def start(self) -> None:
-        """Raises InconsistentData."""
+        """Compare checksums with all peers. Raises InconsistentData if any differs."""
         # What is on disk may be known to be committed only later. Without a quorum it is compared
         # as far as it is.
         with contextlib.suppress(errors.StoreError):
@@ -81,7 +83,9 @@ class InitialCheck:
         """There is nothing to release."""
 
     async def _differs(self, own: rq.HashKVResponse, peer: int) -> bool | None:
-        """None: they could not be compared, which has been said."""
+        """Return whether a peer's checksum differs, or None, after a warning, if they cannot be
+        compared.
+        """
         request = rpc_pb2.HashKVRequest(revision=own.hash_revision).SerializeToString()
         try:
             answer = await self._transport.query(peer, request, ANSWER_SECONDS)

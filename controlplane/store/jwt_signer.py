@@ -1,8 +1,7 @@
-"""Signs JSON Web Tokens, and reads those that are shown (etcd: server/auth/jwt.go; RFC 7519).
+"""Signs and verifies JSON Web Tokens (etcd: server/auth/jwt.go; RFC 7519).
 
-The claims are etcd's: `username`, `revision` (of the auth store, at which the token was given out)
-and `exp`, in seconds since the Unix epoch. So a token that etcd has signed is good here, and one of
-ours there.
+The claims are etcd's: `username`, `revision` (the auth revision when the token was issued) and
+`exp`, in seconds since the Unix epoch. So a token signed by etcd is valid here, and vice versa.
 """
 
 import json
@@ -16,17 +15,24 @@ from podling.controlplane.store.auth_requests import Identity
 
 
 class UnfitKey(ValueError):
-    """A key of another kind than the method's, or too short for it; says which."""
+    """The key has the wrong type for the signing method, or is too short. The message says
+    which.
+    """
 
 
 class JwtSigner:
-    """With one method and one key; a token that says another is not looked at."""
+    """Signs and verifies tokens with one method and one key. Tokens of another method are
+    rejected.
+    """
 
     def __init__(
         self, method: str, public_key: Any, private_key: Any, ttl: float, clock: WallClock
     ) -> None:
-        """Keys are of `cryptography`, or for HS... the same bytes twice; a token is good for `ttl`
-        seconds. Without `private_key` it only reads. Raises UnfitKey."""
+        """The keys are `cryptography` objects, or for the HS methods the same bytes twice.
+
+        A token is valid for `ttl` seconds. Without `private_key`, this only verifies. Raises
+        UnfitKey.
+        """
         self._method = method
         self._ttl = ttl
         self._clock = clock
@@ -35,7 +41,7 @@ class JwtSigner:
         self._private_key = None if private_key is None else self._fitting(private_key)
 
     def sign(self, user: str, auth_revision: int) -> str:
-        """Raises VerifyOnly."""
+        """Return a signed token for the user. Raises VerifyOnly if there is no private key."""
         if self._private_key is None:
             raise errors.VerifyOnly
         ends = int(self._clock() + self._ttl)
@@ -57,7 +63,9 @@ class JwtSigner:
         return Identity(user, int(revision))
 
     def _is_now(self, claims: dict[str, Any]) -> bool:
-        """What a token does not say does not bound it."""
+        """Whether the current time is within the token's `nbf` and `exp`. A missing claim sets no
+        limit.
+        """
         now = self._clock()
         ends, begins = claims.get("exp", now + 1), claims.get("nbf", now)
         return _is_number(ends) and _is_number(begins) and begins <= now < ends
@@ -76,7 +84,9 @@ class JwtSigner:
 
 
 def _is_number(value: object) -> TypeGuard[int | float]:
-    """Without infinity, and what is none: JSON in Python has both."""
+    """Whether the value is a finite number below 2**64. Python's JSON also allows infinity and
+    NaN.
+    """
     if isinstance(value, bool) or not isinstance(value, int | float):
         return False
     return abs(value) < 2**64

@@ -1,33 +1,33 @@
-"""The values that the store keeps and hands out (etcd: mvccpb.KeyValue, mvccpb.Event).
+"""The records and events that the store keeps and returns (etcd: mvccpb.KeyValue, mvccpb.Event).
 
-They are immutable and shared: history, the newest state, watchers and responses all point to the
-same record. The fields and their order are those of the API server's storage interface too, so
-that an adapter hands the records on as they are.
+They are immutable and shared: history, the current state, watchers and responses all point to the
+same record. The API server's storage interface has the same fields in the same order, so that an
+adapter can pass the records on unchanged.
 """
 
 from typing import NamedTuple
 
 
 class KeyValue(NamedTuple):
-    """One key as one transaction left it."""
+    """The state of one key after one transaction."""
 
     key: bytes
     value: bytes
     create_revision: int
-    """Revision of the put that began this life of the key; 0 in a tombstone."""
+    """The revision of the put that last created the key; 0 in a tombstone."""
     mod_revision: int
     """Revision of the transaction that made this record."""
     version: int
-    """Counts puts in this life of the key, from 1; 0 in a tombstone."""
+    """The number of puts since the key was last created, starting at 1; 0 in a tombstone."""
     lease: int
-    """The lease that the key dies with; 0 for none."""
+    """The lease whose end deletes the key; 0 for none."""
 
 
 class Event(NamedTuple):
     """One change of one key."""
 
     kv: KeyValue
-    """After a put the new record, after a delete the tombstone."""
+    """The new record after a put, or the tombstone after a delete."""
     previous: KeyValue | None
     """The record before; None if the key did not exist."""
     deleted: bool

@@ -1,8 +1,8 @@
-"""How long leases have left. The leader alone knows: it is the one that lets them expire.
+"""Gets the remaining time of leases from the leader, which alone decides when they expire.
 
-A member that follows counts from when it applied a grant or renewal. That may have been long after
-the leader did, if it was away, and a new leader gives every lease its full time again. So it asks
-the leader (etcd: server/lease/leasehttp), which answers when it has confirmed that it leads.
+A follower counts from when it applied a grant or renewal, which may be long after the leader did if
+it was disconnected. Also, a new leader gives every lease its full time again. So a follower asks
+the leader (etcd: server/lease/leasehttp), which responds after confirming its leadership.
 """
 
 import asyncio
@@ -15,18 +15,19 @@ from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.controlplane.store.proposer import Proposer
 
 MARK = b"\0"
-"""Begins a question about a lease. No protobuf message begins so: a member of an older program,
-which serves checksums only, refuses it."""
+"""The first byte of a peer query about a lease. No protobuf message begins with it, so a member of
+an older release, which serves only checksums, refuses the query.
+"""
 _NUMBER = struct.Struct("<q")
-"""The queried lease, and the seconds that it has left."""
+"""The encoding of the lease ID in a query, and of the remaining seconds in the response."""
 RETRY_INTERVAL = 0.05
 """Seconds until the leader is queried again, or the next one."""
 GONE = -1
-"""Seconds left of a lease that does not exist."""
+"""The remaining time reported for a lease that does not exist."""
 
 
 class LeaseTimes:
-    """One member's."""
+    """Asks the leader for the remaining time of leases, and answers such queries on the leader."""
 
     def __init__(
         self,
@@ -45,9 +46,9 @@ class LeaseTimes:
         self._timeout = timeout
 
     async def remaining(self, lease_id: int) -> int:
-        """Whole seconds that a lease has left, `GONE` if it does not exist.
+        """Return the whole seconds that a lease has left, or `GONE` if it does not exist.
 
-        To be called after a linearizable read. Raises Timeout and Stopped.
+        Call this after a linearizable read. Raises Timeout or Stopped.
         """
         now = asyncio.get_running_loop().time
         deadline = now() + self._timeout

@@ -1,7 +1,7 @@
-"""What one member of the store counts, under etcd's names where the meaning is the same.
+"""The Prometheus metrics of one store member, under etcd's names where the meaning is the same.
 
-Numbers that the store keeps anyway are read when they are scraped; only the length of writes to
-the log is noted as they happen.
+Numbers that the store keeps anyway are read at scrape time. Only the durations of log writes are
+recorded as they happen.
 """
 
 from collections.abc import Iterable
@@ -30,7 +30,7 @@ class StoreMetrics(Collector):
     def __init__(self, registry: CollectorRegistry) -> None:
         self._store: Store | None = None
         self.calls = ClientCalls()
-        """To be given to the listeners, which count there."""
+        """The call counters, to be passed to the listeners, which update them."""
         self._synced = Histogram(
             "etcd_disk_wal_fsync_duration_seconds",
             "How long writing to the log took until it was durable.",
@@ -40,7 +40,7 @@ class StoreMetrics(Collector):
         registry.register(self)
 
     def synced(self, seconds: float) -> None:
-        """The log was written to and is durable. May be called from any thread."""
+        """Record the duration of a durable log write. May be called from any thread."""
         self._synced.observe(seconds)
 
     def report(self, store: Store) -> None:
@@ -48,7 +48,7 @@ class StoreMetrics(Collector):
         self._store = store
 
     def collect(self) -> Iterable[Metric]:
-        """While the store does not run, only what does not need it."""
+        """Yield the metrics. While the store is stopped, only those that do not depend on it."""
         if self._store is None:
             return
         yield from _versions()
@@ -66,7 +66,7 @@ class StoreMetrics(Collector):
 
 
 def _versions() -> Iterable[Metric]:
-    """Gauges that are 1; the label says it."""
+    """Yield the version gauges, whose value is 1 and whose label holds the version."""
     for whose, version in (("server", VERSION), ("cluster", VERSION.rpartition(".")[0])):
         label = f"{whose}_version"
         gauge = GaugeMetricFamily(f"etcd_{label}", "Which release of etcd it is.", labels=[label])
@@ -75,7 +75,7 @@ def _versions() -> Iterable[Metric]:
 
 
 def _calls(calls: ClientCalls) -> Iterable[Metric]:
-    """The names are those of github.com/grpc-ecosystem/go-grpc-prometheus, which etcd uses."""
+    """Yield the call counters, named as in grpc-ecosystem/go-grpc-prometheus, which etcd uses."""
     labels = ["grpc_method", "grpc_service", "grpc_type"]
     started = CounterMetricFamily("grpc_server_started", "Calls that came in.", labels=labels)
     handled = CounterMetricFamily(
@@ -94,7 +94,7 @@ def _calls(calls: ClientCalls) -> Iterable[Metric]:
 
 
 def _go_name(status: str) -> str:
-    """INVALID_ARGUMENT is InvalidArgument there."""
+    """Convert a gRPC status name to Go's spelling: INVALID_ARGUMENT becomes InvalidArgument."""
     if status == client_calls.CANCELLED:
         return "Canceled"
     return status if status == client_calls.OK else status.title().replace("_", "")

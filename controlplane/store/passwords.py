@@ -1,4 +1,4 @@
-"""Hashing passwords, which is slow on purpose: in a thread, and not many at once."""
+"""Hashes passwords in a thread and with a limited queue, because hashing is deliberately slow."""
 
 import asyncio
 from collections.abc import Callable
@@ -10,32 +10,38 @@ import bcrypt
 from podling.controlplane.store import errors
 
 MAX_WAITING = 100
-"""Passwords that may be queued; more are refused. One takes about 50 ms at the default cost."""
+"""Most passwords that may be queued; more are refused. One takes about 50 ms at the default
+cost.
+"""
 
 MAX_BYTES = 72
-"""bcrypt does not look further; a longer password would be weaker than it seems."""
+"""Longest password in bytes. bcrypt ignores the rest, so a longer one would be weaker than it
+seems.
+"""
 
 MAX_COST = 16
-"""Of hashes made elsewhere, unless this member's own is higher: 5 s or so. At 31 it were days."""
+"""Highest cost accepted in a hash made elsewhere, unless this member's own is higher. It takes
+about 5 s, while 31 would take days.
+"""
 
 T = TypeVar("T")
 
 
 class Passwords(Protocol):
-    """How passwords become hashes; a simulation has its own."""
+    """Hashes and checks passwords. A simulation supplies its own implementation."""
 
     async def hash(self, password: str) -> bytes:
-        """What is kept in place of `password`. Raises PasswordTooLong and TooManyRequests."""
+        """Return the hash to store for `password`. Raises PasswordTooLong or TooManyRequests."""
 
     async def fits(self, password: str, password_hash: bytes) -> bool:
-        """Whether the hash is of `password`. Raises TooManyRequests."""
+        """Whether `password` matches the hash. Raises TooManyRequests."""
 
     def close(self) -> None:
-        """Release what it holds; hashing under way is not waited for."""
+        """Release all resources, without waiting for hashing in progress."""
 
 
 class BcryptPasswords:
-    """As etcd keeps them: bcrypt, with `cost` doublings of the work (etcd: --bcrypt-cost)."""
+    """Hashes passwords with bcrypt at the given `cost`, as etcd does (--bcrypt-cost)."""
 
     def __init__(self, cost: int) -> None:
         self._cost = cost
@@ -59,7 +65,7 @@ class BcryptPasswords:
             self._executor = None
 
     def _is_affordable(self, password_hash: bytes) -> bool:
-        """Whether it says what it costs (`$2b$10$...`), and that is not too much."""
+        """Whether the hash states its cost (`$2b$10$...`), and that cost is within the limit."""
         cost = password_hash[4:6]
         return cost.isdigit() and int(cost) <= max(self._cost, MAX_COST)
 

@@ -1,4 +1,4 @@
-"""The way from a request to the replicated log and back, and to a read that misses nothing."""
+"""Sends the store's writes through the replicated log, and makes its reads linearizable."""
 
 import asyncio
 from typing import Any
@@ -14,13 +14,13 @@ from podling.controlplane.store.machine.later_commands import OnBehalf
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 
 MAX_UNAPPLIED = 5000
-"""Committed entries that may wait to be applied before no more is proposed, as in etcd."""
+"""Most committed but unapplied entries before new proposals are refused, as in etcd."""
 
 CAPABLE_TIMEOUT = 1.0
 """Seconds that a command waits for all members to understand it."""
 
 MAX_READS = 10_000
-"""Linearizable reads that may wait for the leader's word."""
+"""Most linearizable reads that may wait for the leader's confirmation."""
 
 _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
     replica_errors.NoLeader: errors.NoLeader,
@@ -38,7 +38,7 @@ def refusal_of(error: replica_errors.ReplicaError) -> errors.StoreError:
 
 
 class Proposer:
-    """Proposes commands and waits for reads on behalf of all of one store."""
+    """Proposes commands and waits for read indexes on behalf of all parts of one store."""
 
     def __init__(self, config: StoreConfig, replica: Replica, machine: StoreStateMachine) -> None:
         self._config = config
@@ -47,10 +47,11 @@ class Proposer:
         self._reads = 0
 
     async def propose(self, request: commands.Command, user: Identity | None = None) -> Any:
-        """Replicate `request`; return the response, or raise what it came to.
+        """Replicate `request`, and return its response or raise its error.
 
-        Raises RequestTooLarge, NotCapable, TooManyRequests, NoLeader, Stopped (nothing was
-        proposed), Timeout (unknown), or what the state machine refuses it with.
+        Raises RequestTooLarge, NotCapable, TooManyRequests, NoLeader or Stopped if nothing was
+        proposed, Timeout if the outcome is unknown, or the error with which the state machine
+        refused it.
         """
         command = commands.encode(request)
         if len(command) > self._config.max_request_bytes:
@@ -75,9 +76,9 @@ class Proposer:
         return result
 
     async def _capable(self, version: int) -> None:
-        """Wait for a cluster that has only just begun, and will go over to `version` in a moment.
+        """Wait briefly for the cluster to upgrade to command `version`, as a new cluster soon does.
 
-        Raises NotCapable if a member is known not to understand it, or has not come in time.
+        Raises NotCapable if a member is known not to understand it, or does not connect in time.
         """
         now = asyncio.get_running_loop().time
         deadline = now() + CAPABLE_TIMEOUT

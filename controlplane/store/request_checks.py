@@ -1,6 +1,7 @@
-"""What is wrong with a request whatever the store holds (etcd: server/etcdserver/api/v3rpc/key.go).
+"""Validates requests independently of the store's contents (etcd:
+server/etcdserver/api/v3rpc/key.go).
 
-Checked by the member that receives the request, before anything is proposed.
+The member that receives a request runs these checks before anything is proposed.
 """
 
 from collections.abc import Sequence
@@ -16,17 +17,19 @@ from podling.controlplane.store.requests import (
 )
 
 LISTS = 16
-"""Full lists that a transaction may come to, its nested ones included."""
+"""Number of full lists that a whole transaction may add up to, including its nested
+transactions.
+"""
 
 
 def check_range(request: RangeRequest) -> None:
-    """Raises EmptyKey."""
+    """Validate a range request. Raises EmptyKey."""
     if not request.key:
         raise errors.EmptyKey
 
 
 def check_put(request: PutRequest) -> None:
-    """Raises EmptyKey, ValueProvided and LeaseProvided."""
+    """Validate a put request. Raises EmptyKey, ValueProvided or LeaseProvided."""
     if not request.key:
         raise errors.EmptyKey
     if request.ignore_value and request.value:
@@ -36,17 +39,18 @@ def check_put(request: PutRequest) -> None:
 
 
 def check_delete_range(request: DeleteRangeRequest) -> None:
-    """Raises EmptyKey."""
+    """Validate a delete request. Raises EmptyKey."""
     if not request.key:
         raise errors.EmptyKey
 
 
 def check_txn(request: TxnRequest, max_ops: int) -> None:
-    """Raises TooManyOps, DuplicateKey, and what is wrong with an operation.
+    """Validate a transaction. Raises TooManyOps, DuplicateKey, or the error of an invalid
+    operation.
 
-    `max_ops` bounds each list of the request; a nested transaction has what its parent left over,
-    so that depth is bounded too. As breadth at every depth would still come to far more than can
-    be applied in one piece, `LISTS` times as many are the most in all (not so in etcd).
+    `max_ops` limits each list of the request. A nested transaction gets what its parent left over,
+    which limits the depth too. Wide lists at every depth could still add up to far more than can be
+    applied at once, so, unlike in etcd, the total is limited to `LISTS` times `max_ops`.
     """
     _check_operations(request, max_ops, LISTS * max_ops)
     for branch in (request.success, request.failure):
@@ -56,7 +60,9 @@ def check_txn(request: TxnRequest, max_ops: int) -> None:
 
 
 def _check_operations(request: TxnRequest, max_ops: int, in_all: int) -> int:
-    """Returns what is left of `in_all`: comparisons and operations, nested ones included."""
+    """Check a transaction's lists recursively, and return how much of the total budget `in_all` is
+    left.
+    """
     lists = (request.compare, request.success, request.failure)
     most = max(map(len, lists))
     in_all -= sum(map(len, lists))
@@ -77,13 +83,14 @@ def _check_operations(request: TxnRequest, max_ops: int, in_all: int) -> int:
 
 
 def _written(operations: Sequence[Operation]) -> tuple[set[bytes], KeyRanges]:
-    """What a branch puts and deletes, nested transactions included.
+    """Return the keys that a branch puts and the ranges that it deletes, including nested
+    transactions.
 
     Raises DuplicateKey if a key would be put twice, or put and deleted. The two branches of a
     nested transaction exclude each other, so both may put a key, and one may put what the other
-    deletes. As in etcd, what a nested transaction deletes is held against what follows it only;
-    the store copes with a key changed twice. (A deletion without an upper bound etcd overlooks
-    here; some transactions that we refuse therefore end an etcd server.)
+    deletes. As in etcd, a nested transaction's deletes conflict only with what follows it; the
+    store copes with a key that is changed twice. (etcd overlooks a delete without an upper bound
+    here, so some transactions that we refuse crash an etcd server.)
     """
     puts: set[bytes] = set()
     deletions = KeyRanges(

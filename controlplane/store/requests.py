@@ -53,7 +53,7 @@ class WatchFilter(IntEnum):
 
 class AlarmType(IntEnum):
     NONE = 0
-    """In a question: all."""
+    """In a query, this stands for all types."""
     NOSPACE = 1
     CORRUPT = 2
 
@@ -84,9 +84,9 @@ class RangeResponse(NamedTuple):
     revision: int
     kvs: Sequence[KeyValue]
     more: bool
-    """The limit kept keys back."""
+    """Whether the limit left out further keys."""
     total: int
-    """Keys in the range, whatever limit and filters; called `count` on the wire."""
+    """The number of keys in the range, regardless of limit and filters; `count` on the wire."""
 
 
 class PutRequest(NamedTuple):
@@ -116,7 +116,9 @@ class DeleteRangeResponse(NamedTuple):
 
 
 class Compare(NamedTuple):
-    """Holds if it holds for every key of the range; a missing key has zeros in every field."""
+    """A transaction's condition, which must hold for every key in the range. A missing key is all
+    zeros.
+    """
 
     key: bytes
     target: CompareTarget
@@ -131,8 +133,9 @@ class TxnRequest(NamedTuple):
     success: "Sequence[Operation]" = ()
     failure: "Sequence[Operation]" = ()
     patient: bool = False
-    """It may wait for the leader's next heartbeat, to be written together with others. Of no
-    concern to the member that applies it."""
+    """Whether the transaction may wait for the leader's next heartbeat, to be batched with others.
+    This has no effect on how it is applied.
+    """
 
 
 class TxnResponse(NamedTuple):
@@ -149,7 +152,7 @@ OperationResponse = RangeResponse | PutResponse | DeleteRangeResponse | TxnRespo
 class CompactionRequest(NamedTuple):
     revision: int
     physical: bool = False
-    """Answer only when the history has really been freed."""
+    """Whether to respond only after the history has actually been freed."""
 
 
 class CompactionResponse(NamedTuple):
@@ -158,16 +161,16 @@ class CompactionResponse(NamedTuple):
 
 class LeaseGrantRequest(NamedTuple):
     ttl: int
-    """Seconds."""
+    """The requested TTL in seconds."""
     id: int = 0
-    """0: the store chooses."""
+    """The lease ID; 0 lets the store choose."""
 
 
 class LeaseGrantResponse(NamedTuple):
     revision: int
     id: int
     ttl: int
-    """At least what was requested."""
+    """The granted TTL in seconds, which is at least the requested one."""
 
 
 class LeaseRevokeRequest(NamedTuple):
@@ -207,12 +210,12 @@ class WatchCreateRequest(NamedTuple):
     key: bytes
     range_end: bytes = b""
     start_revision: int = 0
-    """The first revision of interest; 0: what happens from now on."""
+    """The first revision to report; 0 means changes from now on."""
     progress_notify: bool = False
     filters: frozenset[WatchFilter] = frozenset()
     prev_kv: bool = False
     watch_id: int = 0
-    """0: the store chooses."""
+    """The watch ID; 0 lets the store choose."""
     fragment: bool = False
 
 
@@ -225,7 +228,7 @@ class WatchResponse(NamedTuple):
     cancel_reason: str = ""
     events: Sequence[Event] = ()
     fragment: bool = False
-    """More of the same revision follows."""
+    """Whether more events of the same revision follow in the next response."""
 
 
 class HashKVResponse(NamedTuple):
@@ -236,24 +239,24 @@ class HashKVResponse(NamedTuple):
 
 
 class LeaseExpireRequest(NamedTuple):
-    """Not etcd's: revoke a lease whose time is up, unless it was renewed once more meanwhile."""
+    """An internal command that revokes an expired lease, unless it has been renewed meanwhile."""
 
     id: int
     renewals: int
-    """How often it had been renewed when its time was up."""
+    """The lease's renewal count when it expired."""
 
 
 class LeaseExpireResponse(NamedTuple):
     revision: int
     expired: bool
-    """Whether it is gone."""
+    """Whether the lease is gone."""
 
 
 class HashCheckRequest(NamedTuple):
-    """Not etcd's: every member compares its keys with this checksum of the leader's."""
+    """An internal command that makes every member compare its keys with the leader's checksum."""
 
     member_id: int
-    """Whose checksum it is."""
+    """The ID of the member that computed the checksum."""
     hash: int
     compact_revision: int
     hash_revision: int
@@ -264,14 +267,14 @@ class HashCheckResponse(NamedTuple):
 
 
 class Alarm(NamedTuple):
-    """Something is wrong with a member."""
+    """An alarm of one type, raised by one member."""
 
     member_id: int
     type: AlarmType
 
 
 class AlarmRequest(NamedTuple):
-    """ACTIVATE or DEACTIVATE."""
+    """A request to list, activate or deactivate alarms. Only the last two are replicated."""
 
     action: AlarmAction
     member_id: int
@@ -281,11 +284,11 @@ class AlarmRequest(NamedTuple):
 class AlarmResponse(NamedTuple):
     revision: int
     alarms: Sequence[Alarm]
-    """Those requested, or the one raised or taken back."""
+    """The alarms that were listed, or the one that was activated or deactivated."""
 
 
 class ClusterVersionRequest(NamedTuple):
-    """Not etcd's: every member understands commands of this version from now on."""
+    """An internal command which records that every member understands commands of this version."""
 
     version: int
 
@@ -293,7 +296,7 @@ class ClusterVersionRequest(NamedTuple):
 class ClusterVersionResponse(NamedTuple):
     revision: int
     version: int
-    """Of the cluster now; it never goes back."""
+    """The cluster's command version now, which never decreases."""
 
 
 def is_read_only(txn: TxnRequest) -> bool:
@@ -317,9 +320,9 @@ def has_puts(txn: TxnRequest) -> bool:
 
 
 def is_serializable(txn: TxnRequest) -> bool:
-    """Whether the read-only `txn` is content with what this member happens to know.
+    """Whether the read-only `txn` may be served from this member's local, possibly stale, state.
 
-    Every range in it must say so. One that only compares has no place to say so, and is not.
+    Every range in it must be serializable. One that only compares has no such flag, and so is not.
     """
     ranges = list(_ranges(txn))
     return bool(ranges) and all(request.serializable for request in ranges)

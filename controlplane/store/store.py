@@ -1,15 +1,15 @@
-"""The store as the rest of the program uses it: decoded request in, response out.
+"""The store's facade for the rest of the program: it takes decoded requests and returns responses.
 
-Free of the gRPC library; the gRPC frontend and the API server in the same process call the same
-methods. Reads are linearizable unless they ask not to be: the replica confirms that it has applied
-everything that was committed when the read came in (Raft thesis, section 6.4). Writes are proposed
-to the replicas and answered when this one has applied them. A write that ends in Timeout may have
-happened or happen later, and is never repeated here.
+It does not use the gRPC library, so the gRPC frontend and an API server in the same process call
+the same methods. Reads are linearizable unless they ask not to be: the replica confirms that it has
+applied everything that was committed when the read arrived (Raft thesis, section 6.4). Writes are
+proposed to the replicas, and return once this one has applied them. A write that ends in Timeout
+may have happened or may still happen, and is never retried here.
 
-The caller is passed as `user` (see `Authentication.identify`), which matters only while
-authentication is enabled; then without one almost everything is refused.
+The caller is passed as `user` (see `Authentication.identify`). That matters only while
+authentication is enabled, when almost everything is refused without one.
 
-Every method raises the StoreErrors that `errors` describes; etcd's texts and semantics throughout.
+Every method raises the StoreErrors in `errors`, with etcd's messages and semantics.
 """
 
 import asyncio
@@ -46,12 +46,12 @@ from podling.controlplane.store.token_providers import (
 from podling.controlplane.store.watch_streams import WatchStream
 
 RANGE_SLICE = 5000
-"""Keys read between two turns of the event loop."""
+"""Number of keys to read before yielding to the event loop."""
 
 
 @dataclass(frozen=True, slots=True)
 class StoreStatus:
-    """How this member is."""
+    """The status of one member's store and its replica."""
 
     replica: ReplicaStatus
     revision: int
@@ -66,16 +66,18 @@ class StoreStatus:
 
 
 class Snapshot(NamedTuple):
-    """The whole store at one revision; what a member can be restored from."""
+    """The whole store at one revision, from which a member can be restored."""
 
     size: int
-    """Bytes in all."""
+    """The total size in bytes."""
     chunks: Iterator[bytes]
-    """A few milliseconds' work each, unless values are large."""
+    """The snapshot's bytes. Each chunk is a few milliseconds' work, unless values are large."""
 
 
 class Store:
-    """One member's store. A component; the replica is started before it and stopped after it."""
+    """The component that serves one member's store. Its replica starts before it and stops after
+    it.
+    """
 
     def __init__(
         self,
@@ -89,9 +91,11 @@ class Store:
         passwords: Passwords | None = None,
         signer: Signer | None = None,
     ) -> None:
-        """`machine` is the one that `replica` applies to, `transport` its own; `new_id` draws
-        random 64-bit numbers that cannot be guessed; `passwords` are hashed by bcrypt if not
-        specified otherwise; tokens are simple ones unless there is a `signer`."""
+        """`machine` is the state machine of `replica`, and `transport` is its transport.
+
+        `new_id` returns unguessable random 64-bit numbers. `passwords` defaults to bcrypt. Without
+        a `signer`, tokens are etcd's simple ones.
+        """
         self._config = config
         self._replica = replica
         self._machine = machine
@@ -121,7 +125,7 @@ class Store:
 
     @property
     def revision(self) -> int:
-        """That of this member, which may lag behind."""
+        """This member's current revision, which may lag behind the leader's."""
         return self._machine.store.revision
 
     @property
@@ -133,14 +137,16 @@ class Store:
         self._housekeeping.start()
 
     async def stop(self) -> None:
-        """Ends every watch."""
+        """Stop the background tasks and end every watch."""
         self._housekeeping.stop()
         await self._tasks.close()
         self._passwords.close()
         self.end_watches()
 
     def end_watches(self) -> None:
-        """Let those who watch go on at another member: this one stops."""
+        """End all watches because this member is stopping, so that clients resume at another
+        one.
+        """
         for stream in tuple(self._streams):
             stream.close(errors.Stopped())
 
@@ -183,9 +189,11 @@ class Store:
     async def compact(
         self, request: rq.CompactionRequest, *, user: Identity | None = None
     ) -> rq.CompactionResponse:
-        """For administrators, since it takes history from all clients (etcd: v3rpc/key.go).
+        """Compact the history. Only administrators may, since it affects all clients (etcd:
+        v3rpc/key.go).
 
-        Checked here alone: members that are not upgraded yet let any user pass when they apply it.
+        That is checked only here, because members that are not upgraded yet accept any user when
+        applying.
         """
         self._machine.auth.check_admin(user)
         response: rq.CompactionResponse = await self._proposer.propose(request, user)
@@ -194,7 +202,7 @@ class Store:
         return response
 
     async def _range_in_slices(self, request: rq.RangeRequest) -> rq.RangeResponse:
-        """Read a long range at one revision, letting others run in between."""
+        """Read a long range at one revision, yielding to the event loop between slices."""
         first = ranges.execute(self._machine.store, request._replace(limit=RANGE_SLICE))
         if not first.more:
             return first
@@ -220,9 +228,10 @@ class Store:
         return rq.RangeResponse(first.revision, kvs, more, first.total)
 
     async def caught_up(self) -> bool:
-        """Wait until this member may serve clients: since it started, it has been up to date once.
+        """Wait until this member may serve clients, because it has been up to date once since it
+        started.
 
-        Without a quorum that takes until there is one. False if the member stops before.
+        Without a quorum, this waits until there is one. Returns False if the member stops first.
         """
         return await self._catching_up.wait()
 
@@ -249,13 +258,15 @@ class Store:
     async def lease_keep_alive(
         self, request: rq.LeaseKeepAliveRequest, *, user: Identity | None = None
     ) -> rq.LeaseKeepAliveResponse:
-        """Renewals are replicated, so that any member can take them and a new leader knows."""
+        """Renew a lease. Renewals are replicated, so any member can take them and a new leader
+        knows them.
+        """
         return await self._proposer.propose(request, user)  # type: ignore[no-any-return]
 
     async def lease_time_to_live(
         self, lease_id: int, *, keys: bool = True, user: Identity | None = None
     ) -> rq.LeaseTimeToLiveResponse:
-        """The time left is the leader's, on every member."""
+        """Return a lease's remaining time, as the leader counts it, and optionally its keys."""
         await self.linearize()
         self._machine.auth.check_authenticated(user)
         remaining = await self.lease_times.remaining(lease_id)
@@ -293,7 +304,7 @@ class Store:
         return stream
 
     def status(self) -> StoreStatus:
-        """Raises Stopped."""
+        """Return this member's status. Raises Stopped."""
         try:
             replica = self._replica.status()
         except replica_errors.ReplicaError as error:
@@ -320,7 +331,7 @@ class Store:
         return rq.HashKVResponse(store.revision, checksum, compact_revision, hashed_revision)
 
     async def snapshot(self) -> Snapshot:
-        """All of the store as of now. Until it is read or dropped nothing older is freed."""
+        """Return a snapshot of the whole store. No history is freed until it is read or dropped."""
         chunks, counted = self._machine.snapshot(), self._machine.snapshot()
         size = 0
         for chunk in counted:

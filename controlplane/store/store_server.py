@@ -48,7 +48,9 @@ def _loop_time() -> float:
 
 
 class StoreServer:
-    """A component. A simulation derives its own, to observe it and to inject bugs."""
+    """The component that runs one store member. Simulations subclass it to observe it and inject
+    bugs.
+    """
 
     machine_type: ClassVar[type[StoreStateMachine]] = StoreStateMachine
     store_type: ClassVar[type[Store]] = Store
@@ -65,16 +67,18 @@ class StoreServer:
         signer: Signer | None = None,
         now: Now = _loop_time,
     ) -> None:
-        """`fatal` is called when the member cannot continue; the process should end then. `signer`
-        makes the tokens of its users; without it they are etcd's simple ones. `now` is the clock
-        that leases and tokens go by."""
+        """`fatal` is called when the member cannot continue, and should end the process.
+
+        `signer` signs users' tokens; without it they are etcd's simple tokens. `now` is the clock
+        for leases and tokens.
+        """
         self.machine = self.machine_type(
             now,
             max_pending_bytes=config.store.max_pending_bytes,
             command_version=config.store.command_version,
             token_ttl=config.store.token_ttl,
         )
-        """Read-only, for observers."""
+        """The state machine, for read-only observation."""
         self.replica = Replica(
             config.replica, self.machine, disk=disk, transport=transport, rng=rng, fatal=fatal
         )
@@ -97,7 +101,7 @@ class StoreServer:
         return "store"
 
     async def start(self) -> None:
-        """Raises DataDirectoryError, and OSError if an address cannot be bound."""
+        """Start the member. Raises DataDirectoryError, or OSError if an address cannot be bound."""
         # The store first: it must not miss that its replica begins to lead.
         await self.store.start()
         await self.replica.start()
@@ -114,7 +118,7 @@ class StoreServer:
 
 
 def _query_handler(store: Store) -> QueryHandler:
-    """Answer a peer's query."""
+    """Return the handler of peers' queries, for checksums and for the remaining time of leases."""
     of_keys, of_leases = initial_check.query_handler(store), store.lease_times.answer
 
     async def answer(question: bytes) -> bytes:

@@ -1,9 +1,9 @@
-"""Tokens: issued at login, and verified (etcd: server/auth, TokenProvider).
+"""Issues tokens at login, and verifies them (etcd: server/auth, TokenProvider).
 
-Simple ones are random; every member knows those that were given out, until they end. Signed ones
-say themselves whose they are, so nothing of them is replicated or kept, and a member that has the
-key knows them after a restart too. They cannot be taken back: one that was given out before users
-or roles changed is refused as old where keys, watches and leases are concerned, as in etcd.
+Simple tokens are random, and every member remembers the issued ones until they expire. Signed
+tokens carry their own user, so nothing is replicated or stored, and a member with the key accepts
+them even after a restart. They cannot be revoked, but as in etcd, one issued before users or roles
+changed is refused as outdated for keys, watches and leases.
 """
 
 from collections.abc import Callable
@@ -16,11 +16,11 @@ from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.controlplane.store.proposer import Proposer
 
 _SECRET_DRAWS = 2
-"""Random 64-bit numbers in the secret of a token."""
+"""Number of random 64-bit numbers in a token's secret."""
 
 
 class TokenProvider(Protocol):
-    """One member's; all members of a cluster must have the same kind."""
+    """Issues and verifies one member's tokens. All members of a cluster must use the same type."""
 
     async def assign(self, user: str, auth_revision: int) -> str:
         """A token for a caller authenticated as `user` at `auth_revision`. Raises StoreError."""
@@ -30,17 +30,19 @@ class TokenProvider(Protocol):
 
 
 class Signer(Protocol):
-    """See `jwt_signer`."""
+    """Signs and verifies self-contained tokens; see `jwt_signer`."""
 
     def sign(self, user: str, auth_revision: int) -> str:
-        """Raises VerifyOnly."""
+        """Return a signed token for the user. Raises VerifyOnly if there is no private key."""
 
     def identity_of(self, token: str) -> Identity | None:
-        """None if this signer's key has not signed it, or its time is not now."""
+        """Return the token's user; None if its signature is wrong, or it is expired or not valid
+        yet.
+        """
 
 
 class SimpleTokens:
-    """etcd's default: see `machine.auth.tokens`."""
+    """Provides etcd's default random tokens; see `machine.auth.tokens`."""
 
     def __init__(
         self, machine: StoreStateMachine, proposer: Proposer, new_id: Callable[[], int]
@@ -70,7 +72,7 @@ class SimpleTokens:
 
 
 class SignedTokens:
-    """JSON Web Tokens, or whatever the signer makes."""
+    """Provides tokens signed by a `Signer`, such as JSON Web Tokens."""
 
     def __init__(self, machine: StoreStateMachine, proposer: Proposer, signer: Signer) -> None:
         self._machine = machine

@@ -1,4 +1,4 @@
-"""Reported to clients: the etcd release whose API and promises this store has.
+"""The etcd version that the store reports to clients, whose API and guarantees it implements.
 
 kube-apiserver relies on progress requests from 3.5.13 on.
 """

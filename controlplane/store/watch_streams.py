@@ -1,8 +1,8 @@
-"""Any number of watches answered through one stream (etcd: api/v3rpc/watch.go).
+"""Multiplexes any number of watches on one stream (etcd: api/v3rpc/watch.go).
 
-A stream has its own watch ids, from 0 on. `next` hands out responses in the order in which a client
-must see them: the creation of a watch before its events, its events in order, and progress only
-when everything before it has been handed out.
+A stream has its own watch IDs, starting at 0. `next` returns responses in the order in which a
+client must see them: a watch's creation before its events, its events in order, and progress only
+after everything before it.
 """
 
 import asyncio
@@ -20,13 +20,13 @@ from podling.controlplane.store.requests import WatchCreateRequest, WatchRespons
 ALL_WATCHES = -1
 
 MAX_WATCHES = 10_000
-"""On one stream; a client that asks for more is cut off."""
+"""Most watches on one stream. A client that asks for more is cut off."""
 
 MAX_BACKLOG = 1000
-"""Unread answers to requests of one stream beyond which no more requests of it are read."""
+"""Number of unread responses on one stream beyond which no more of its requests are read."""
 
 RECORD_OVERHEAD = 48
-"""Bytes of the numbers of one record on the wire, at most."""
+"""Most bytes that the numeric fields of one record take on the wire."""
 
 
 class _Watch:
@@ -40,7 +40,7 @@ class _Watch:
 
 
 class WatchStream:
-    """One client's watches. To be closed; `on_close` is called then."""
+    """The watches of one client's stream. The owner must close it, which calls `on_close`."""
 
     def __init__(
         self,
@@ -62,7 +62,9 @@ class WatchStream:
         self._outbox: deque[WatchResponse] = deque()
         """Responses to be handed out before any more events."""
         self._ready: dict[int, None] = {}
-        """Watches that may have something, in the order in which they will be polled."""
+        """The IDs of the watches that may have events, in the order in which they will be
+        polled.
+        """
         self._waiting: asyncio.Future[None] | None = None
         """The waiter of `next`; a bare future, because thousands of streams wake at every event."""
         self._room = asyncio.Event()
@@ -74,8 +76,11 @@ class WatchStream:
         return self._machine.store.revision
 
     def create(self, request: WatchCreateRequest, *, user: Identity | None = None) -> WatchResponse:
-        """Begin a watch. The response, which `next` hands out too, is a cancellation if the range
-        is empty or not for `user` to read, the id in use or the start revision negative."""
+        """Start a watch, and return the response, which `next` returns too.
+
+        The response is a cancellation if the range is empty or not readable by `user`, the ID is in
+        use, or the start revision is negative.
+        """
         try:
             self._machine.auth.check_read(user, request.key, request.range_end)
         except errors.StoreError as error:
@@ -100,16 +105,16 @@ class WatchStream:
             self._wake()
 
     def request_progress(self) -> None:
-        """Have `next` say how far all watches are, once none of them has anything pending.
+        """Have `next` report the progress of all watches, once none of them has anything pending.
 
-        As in etcd there is no answer without a watch, nor while one waits for a revision to come:
-        a client would go on from an older one than it requested.
+        As in etcd, there is no response without a watch, nor while one waits for a future revision,
+        because a client would then resume from an older revision than it requested.
         """
         self._progress_wanted = True
         self._wake()
 
     async def next(self) -> WatchResponse:
-        """Wait for the next response. Raises what the stream was closed with."""
+        """Wait for the next response. Raises the error that the stream was closed with."""
         while True:
             if self._end is not None:
                 raise self._end
@@ -131,7 +136,7 @@ class WatchStream:
                 await self._wait()
 
     async def room(self) -> None:
-        """Wait until a client that asks much and reads little has read some."""
+        """Wait until the backlog of unread responses is small enough to read another request."""
         while len(self._outbox) > MAX_BACKLOG and self._end is None:
             self._room.clear()
             await self._room.wait()
@@ -215,7 +220,7 @@ class WatchStream:
         return self._respond(watch, batch.events, batch.revision)
 
     def _respond(self, watch: _Watch, events: Sequence[Event], revision: int) -> WatchResponse:
-        """The first of as many responses as it takes; the others are handed out next."""
+        """Split events into responses of limited size, return the first, and queue the others."""
         if len(events) == 1:
             return WatchResponse(revision, watch.id, events=events)
         limit = self._max_response_bytes
@@ -245,7 +250,7 @@ class WatchStream:
         return None
 
     def _has_begun(self, watch: _Watch) -> bool:
-        """Whether the revision that it starts from is the next one, or has been."""
+        """Whether the watch's start revision is at most the store's next revision."""
         return watch.request.start_revision <= self.revision + 1
 
     def _progress_due(self, watch: _Watch) -> float:
@@ -256,7 +261,7 @@ class WatchStream:
             self._waiting.set_result(None)
 
     async def _wait(self) -> None:
-        """Until there may be something to hand out."""
+        """Wait until there may be a response to return."""
         loop = asyncio.get_running_loop()
         self._waiting = loop.create_future()
         if not self._notified:
@@ -273,8 +278,10 @@ class WatchStream:
 def _pieces(
     events: Sequence[Event], max_bytes: int, *, within_revisions: bool
 ) -> list[Sequence[Event]]:
-    """The events cut into pieces of about `max_bytes`, or more if one revision takes more and must
-    not be cut; at least one piece."""
+    """Split events into at least one piece of about `max_bytes` each.
+
+    Unless `within_revisions` is set, a revision is never split, so a piece may be larger.
+    """
     pieces: list[list[Event]] = [[]]
     size = 0
     for event in events:
@@ -294,5 +301,5 @@ def _pieces(
 
 
 def _size(kv: KeyValue) -> int:
-    """About what it takes on the wire."""
+    """Return the approximate size of a record on the wire, in bytes."""
     return len(kv.key) + len(kv.value) + RECORD_OVERHEAD

@@ -1,18 +1,18 @@
-"""The write-ahead log and snapshot files: bytes on disk.
+"""The write-ahead log (WAL) and the snapshot files of a Raft member.
 
     DIR/lock                                     held while a process uses DIR
-    DIR/member.json                              format version, cluster and member id
+    DIR/member.json                              format version, cluster ID and member ID
     DIR/wal/0000000000000003-0000000000002711.wal    segment 3, whose first entry is 0x2711 or later
     DIR/snapshots/0000000000002710-0000000000000004.snap   state at entry 0x2710, of term 4
-    DIR/snapshots/….part                         one being written; removed at start
-    DIR/snapshots/….snap.damaged                 one that was passed over for an older one
+    DIR/snapshots/….part                         a snapshot being written; removed at startup
+    DIR/snapshots/….snap.damaged                 an unreadable one, skipped for an older one
 
-Log and snapshots are sequences of records (`records`): each carries a version and a checksum that
-covers the checksum of the record before, so that nothing can be lost, repeated or swapped unseen.
+The log and the snapshots are sequences of records (`records`). Each has a version, and a checksum
+that covers the previous record's, so that no record can be lost, repeated or swapped unnoticed.
 
-Promises: what `LogWriter` was given is on disk when its job is done, all of a batch or nothing. A
-batch that a crash left half written is cut off at the next start, and said; damage anywhere else is
-refused with file, offset and what to do, since entries that were acknowledged may be in it.
+A batch given to `LogWriter` is on disk when its job is done, either completely or not at all. A
+batch that a crash left half written is truncated at the next start, with a warning. Damage anywhere
+else is refused with the file, the offset and the remedy, since it may affect acknowledged entries.
 
-Imports `raft` for the shapes of entries and states, and nothing else of Podling.
+This package imports `raft` for the types of entries and states, and nothing else of Podling.
 """

@@ -1,7 +1,7 @@
-"""CRC-32C (Castagnoli; RFC 3720, appendix B.4), which the processor computes itself.
+"""CRC-32C checksums (Castagnoli; RFC 3720, appendix B.4), which the CPU computes in hardware.
 
-Where the library's compiled part is missing, its Python one gives the same sums, a thousand times
-slower; it says so in a warning, which must not become an error where warnings are errors.
+If the library's C extension is missing, its Python fallback gives the same sums a thousand times
+more slowly. It warns about that, and the warning is suppressed so that it cannot become an error.
 """
 
 import warnings
@@ -11,10 +11,10 @@ with warnings.catch_warnings():
     import google_crc32c
 
 SLOW = google_crc32c.implementation != "c"
-"""Whether the compiled part is missing."""
+"""Whether the C extension is missing, so that checksums are slow."""
 
 
 def crc32c(data: bytes, value: int = 0) -> int:
-    """The checksum of what `value` is that of, followed by `data`; called as `zlib.crc32` is."""
+    """Extend the checksum `value` with `data`. The signature is that of `zlib.crc32`."""
     checksum: int = google_crc32c.extend(value, data)
     return checksum

@@ -19,31 +19,33 @@ from podling.controlplane.wal.segments import Identity
 log = logging.getLogger(__name__)
 
 FORMAT = 2
-"""Of all in the directory. It goes up when an earlier program could misread what this one writes:
-2 brought CRC-32C, which one of format 1 takes for damage. Former ones are read, and raised."""
+"""The format version of the whole directory. It goes up when an earlier release could misread what
+this one writes: 2 introduced CRC-32C, which format 1 takes for damage. Older formats are read, and
+upgraded.
+"""
 _LOCK = "lock"
 IDENTITY = "member.json"
 DAMAGED_SUFFIX = ".damaged"
-"""Of a snapshot that could not be read, where an older one could."""
+"""The suffix given to an unreadable snapshot file when an older one could be used instead."""
 RESTORED_INDEX = 1
-"""The snapshot's, in a directory that was made from a saved one and has had no member yet."""
+"""The snapshot index in a directory that was restored from a backup and has had no member yet."""
 _SNAPSHOTS_KEPT = 2
-"""The newest, and one to fall back to; the log is kept from the older one on."""
+"""Snapshots to keep: the newest, and one to fall back to. The log is kept from the older one on."""
 
 
 @dataclass(frozen=True, slots=True)
 class Recovered:
-    """What a start finds in the directory."""
+    """The Raft state, snapshot file and log writer recovered from a data directory at startup."""
 
     stored: StoredState
     snapshot_path: Path | None
-    """File of `stored.snapshot`, checked; None if there is none yet."""
+    """The verified file of `stored.snapshot`; None if there is none yet."""
     writer: LogWriter
-    """Where to go on; its `open` job is to be run first."""
+    """The writer that continues the log. Its `open` job must run first."""
 
 
 class DataDir:
-    """An opened data directory. Reading is done at once, before anything else runs."""
+    """An open, locked data directory. It is read synchronously, before anything else runs."""
 
     def __init__(
         self, disk: Disk, path: Path, identity: Identity, lock: Lock, segment_bytes: int
@@ -66,7 +68,7 @@ class DataDir:
     def open(
         cls, disk: Disk, path: Path, identity: Identity, segment_bytes: int = SEGMENT_BYTES
     ) -> "DataDir":
-        """Lock the directory, made if it is missing; raises DataDirectoryError."""
+        """Lock the directory, creating it if it is missing. Raises DataDirectoryError."""
         try:
             for directory in (path, path / "wal", path / "snapshots"):
                 disk.make_directory(directory)
@@ -95,9 +97,10 @@ class DataDir:
         self._lock.release()
 
     def recover(self, first: StoredState) -> Recovered:
-        """Read everything back; `first` is the state of a member that never ran.
+        """Read back the snapshot and the log. `first` is the state to use for a member that never
+        ran.
 
-        Raises Damaged. A snapshot that cannot be read is passed over if there is an older one.
+        Raises Damaged. An unreadable snapshot is skipped if there is an older one.
         """
         self._settle()
         contents = log_reader.read_log(self.disk, self.log_path, self.identity)
@@ -123,7 +126,9 @@ class DataDir:
         return Recovered(stored, path, writer)
 
     def remove_old_snapshots(self) -> int:
-        """Remove all but the newest two; return the index up to which the older one reaches."""
+        """Remove all but the newest two snapshots, and return the older one's index, or 0 if there
+        is none.
+        """
         found = snapshot_file.names(self.disk, self.snapshots_path)
         for name in found[_SNAPSHOTS_KEPT:]:
             self.disk.remove(name.path)
@@ -132,7 +137,9 @@ class DataDir:
     def _check_complete(
         self, contents: LogContents, snapshot: SnapshotMeta, damaged: Sequence[Path]
     ) -> None:
-        """Whether everything is there from the snapshot to what was known to be committed."""
+        """Check that the log has every entry from the snapshot up to the last one known to be
+        committed.
+        """
         entries, missing = contents.entries, ""
         if entries and entries[0].index > snapshot.index + 1:
             missing = f"but the log begins with {entries[0].index}"
@@ -152,7 +159,9 @@ class DataDir:
     def _newest_snapshot(
         self, first: SnapshotMeta
     ) -> tuple[SnapshotMeta, Path | None, Sequence[Path]]:
-        """The newest that can be read, where it is, and the newer ones, which cannot."""
+        """Return the newest readable snapshot, its path, and the paths of newer ones that are
+        damaged.
+        """
         damaged: list[tuple[Path, Damaged]] = []
         for name in snapshot_file.names(self.disk, self.snapshots_path):
             try:
@@ -167,12 +176,12 @@ class DataDir:
         return first, None, ()
 
     def _set_aside(self, damaged: Sequence[Path]) -> None:
-        """Snapshots without which nothing is missing must not count as ones to fall back to."""
+        """Rename damaged snapshots that were not needed, so that they do not count as fallbacks."""
         for path in damaged:
             self.disk.rename(path, path.with_name(path.name + DAMAGED_SUFFIX))
 
     def _settle(self) -> None:
-        """Remove what was being written; make durable what the process before saw as renamed."""
+        """Remove half-written files, and make the previous process's renames durable."""
         for directory in (self.log_path, self.snapshots_path):
             for name in self.disk.list_files(directory):
                 if name.endswith(PART_SUFFIX):
@@ -203,16 +212,16 @@ class DataDir:
 
 
 def needs_log(snapshot: SnapshotMeta) -> bool:
-    """Whether a directory whose newest snapshot this is cannot be without a log.
+    """Whether a directory whose newest snapshot is this one must also have a log.
 
-    Without it a member has forgotten what it voted, and which entries it acknowledged. One that is
-    alone has made no promises to peers, and goes on as far as its snapshot does.
+    Without its log, a member has forgotten its vote and the entries that it acknowledged. A sole
+    member has made no promises to peers, so it may continue from its snapshot.
     """
     return snapshot.index > RESTORED_INDEX and len(snapshot.configuration.members) > 1
 
 
 def write_identity(disk: Disk, directory: Path, identity: Identity) -> None:
-    """Say durably whose data is in the directory."""
+    """Durably write the directory's format version, cluster ID and member ID."""
     fields = {
         "format": FORMAT,
         "cluster_id": f"{identity.cluster_id:x}",
@@ -228,7 +237,7 @@ def write_identity(disk: Disk, directory: Path, identity: Identity) -> None:
 
 
 def parse_identity(path: Path, data: bytes) -> tuple[Identity, int]:
-    """Whose data it is, and in which format; raises DataDirectoryError."""
+    """Return the identity and format version in a `member.json`. Raises DataDirectoryError."""
     try:
         fields = json.loads(data)
         version = int(fields["format"])

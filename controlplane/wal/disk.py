@@ -1,7 +1,7 @@
-"""The disk as the log needs it, and the real one: the only file here that touches `os`.
+"""The disk interface of the log, and its real implementation; the only file here that uses `os`.
 
-A simulation supplies its own `Disk` that loses what was not synced, tears writes and fails.
-Every method may raise OSError.
+A simulation supplies its own `Disk`, which loses unsynced data, tears writes and fails. Every
+method may raise OSError.
 """
 
 import errno
@@ -31,7 +31,7 @@ class File(Protocol):
         """
 
     def truncate(self, size: int) -> None:
-        """Cut to `size` bytes and make that durable."""
+        """Truncate the file to `size` bytes, durably."""
 
     def sync(self) -> None:
         """Make everything written survive a crash."""
@@ -40,23 +40,23 @@ class File(Protocol):
 
 
 class Lock(Protocol):
-    """Held until released, or until the process ends."""
+    """An exclusive file lock, held until it is released or the process ends."""
 
     def release(self) -> None: ...
 
 
 class Worker(Protocol):
-    """Runs jobs one after another, in the order given, beside the event loop."""
+    """Runs disk jobs one at a time, in the order given, outside the event loop."""
 
     def submit(self, job: Callable[[], None], done: OnDone) -> None:
         """Run `job`; then `done` is called, on whatever thread the job ran."""
 
     def close(self) -> None:
-        """Finish what was submitted, and end. Idempotent."""
+        """Finish the submitted jobs and stop. Calling it again has no effect."""
 
 
 class Disk(Protocol):
-    """Directories and files of one data directory."""
+    """The file system operations that a data directory needs."""
 
     def make_directory(self, path: Path) -> None:
         """Create `path` and its parents durably, for the owner only; no error if it exists."""
@@ -70,7 +70,7 @@ class Disk(Protocol):
         """The whole file."""
 
     def size(self, path: Path) -> int:
-        """Of the file, in bytes."""
+        """Return the size of a file in bytes."""
 
     def read_chunks(self, path: Path, size: int, start: int = 0) -> Iterator[bytes]:
         """The file from byte `start` on, in pieces of at most `size` bytes."""
@@ -90,11 +90,11 @@ class Disk(Protocol):
         """Lock the file exclusively; raises BlockingIOError if another process has it."""
 
     def start_worker(self, name: str) -> Worker:
-        """A worker for jobs on this disk."""
+        """Start a worker that runs jobs on this disk."""
 
 
 class OsFile:
-    """A file of the operating system. Its errors name it."""
+    """A real file, whose errors include its path."""
 
     def __init__(self, path: Path, on_synced: OnSynced | None = None) -> None:
         self._handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -183,7 +183,9 @@ class ThreadWorker:
 
 
 class OsDisk:
-    """The real disk; `on_synced` is called after each durable write, which are those of the log."""
+    """The real disk. `on_synced` is called after each synced write, that is, each write to the
+    log.
+    """
 
     def __init__(self, on_synced: OnSynced | None = None) -> None:
         self._on_synced = on_synced

@@ -1,7 +1,8 @@
-"""Entries, states and snapshot names as bytes; the same on disk and between members. Pure.
+"""Encodes entries, hard states and snapshot metadata, identically on disk and between members.
+Pure.
 
-An entry is encoded once: version, kind, term, index, then the data. A list of them is each one's
-length and bytes. What has another version than this program knows is refused by name.
+An entry is encoded as version, kind, term and index, followed by its data. In a list, each entry is
+prefixed by its length. An unknown version is refused with an error that names it.
 """
 
 import struct
@@ -24,11 +25,11 @@ _KINDS = {int(kind): kind for kind in EntryKind}
 
 
 class UnknownFormat(ValueError):
-    """Bytes that this program cannot read, perhaps because a newer one wrote them."""
+    """The bytes cannot be decoded, perhaps because a newer release wrote them."""
 
 
 def encode_entries(entries: Iterable[Entry]) -> bytes:
-    """A list of entries."""
+    """Encode a list of entries, each prefixed by its length."""
     parts: list[bytes] = []
     for index, term, kind, data in entries:
         parts.append(_SIZED_ENTRY.pack(_ENTRY.size + len(data), VERSION, kind, term, index))
@@ -58,7 +59,7 @@ def encode_hard_state(state: HardState) -> bytes:
 
 
 def decode_hard_state(data: bytes, start: int = 0) -> HardState:
-    """Raises UnknownFormat."""
+    """Decode a hard state at offset `start`. Raises UnknownFormat."""
     try:
         return HardState(*_HARD_STATE.unpack_from(data, start))
     except struct.error as error:
@@ -66,13 +67,13 @@ def decode_hard_state(data: bytes, start: int = 0) -> HardState:
 
 
 def encode_snapshot(snapshot: SnapshotMeta) -> bytes:
-    """Index, term and members."""
+    """Encode a snapshot's metadata: its index, term and configuration."""
     head = _SNAPSHOT.pack(SNAPSHOT_VERSION, snapshot.index, snapshot.term)
     return head + configuration_entry.encode(snapshot.configuration)
 
 
 def decode_snapshot(data: bytes, start: int = 0) -> SnapshotMeta:
-    """The name that fills `data` from `start` on; raises UnknownFormat."""
+    """Decode the snapshot metadata that fills `data` from `start` on. Raises UnknownFormat."""
     try:
         version, index, term = _SNAPSHOT.unpack_from(data, start)
         if version == 1:
@@ -88,7 +89,7 @@ def decode_snapshot(data: bytes, start: int = 0) -> SnapshotMeta:
 
 
 def _decode_snapshot_1(data: bytes, start: int) -> SnapshotMeta:
-    """As it was before configurations had a context."""
+    """Decode snapshot metadata of version 1, whose configurations had no context."""
     _, index, term, *counts = _SNAPSHOT_1.unpack_from(data, start)
     groups = configuration_entry.read_groups(data, start + _SNAPSHOT_1.size, counts)
     return SnapshotMeta(index, term, Configuration(*groups))

@@ -1,12 +1,14 @@
-"""What can be wrong with a data directory. The texts are for the operator."""
+"""The errors of an unusable data directory, with messages written for the operator."""
 
 
 class DataDirectoryError(Exception):
-    """The directory cannot be used: in use, another member's, damaged, or of a newer format."""
+    """The data directory is in use, belongs to another member, is damaged, or has a newer
+    format.
+    """
 
 
 class Damaged(DataDirectoryError):
-    """Bytes on disk are not what was written there."""
+    """A file on disk does not contain what was written to it."""
 
     def __init__(self, path: object, offset: int, reason: str, remedy: str) -> None:
         super().__init__(f"{path} is damaged at byte {offset}: {reason}. {remedy}")

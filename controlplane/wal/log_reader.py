@@ -1,4 +1,4 @@
-"""Reads the log back: every segment in order, checked, to the state in which writing stopped."""
+"""Reads and verifies every segment of the log, to recover the state in which writing stopped."""
 
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -13,23 +13,25 @@ from podling.controlplane.wal.segments import Identity, Segment
 
 @dataclass(slots=True)
 class LogContents:
-    """What the log says, and where to go on writing."""
+    """The entries and hard state read from the log, and the position at which to continue
+    writing.
+    """
 
     identity: Identity
     hard_state: HardState = field(default_factory=HardState)
     entries: list[Entry] = field(default_factory=list)
     segments: list[Segment] = field(default_factory=list)
-    """Oldest first."""
+    """The log's segment files, oldest first."""
     end: int = 0
     """Offset in the last segment at which the next record goes."""
     checksum: int = 0
-    """Of the last record."""
+    """The checksum of the last record."""
     last_record: bytes = b""
-    """As it stands before `end`."""
+    """The raw bytes of the last record, which ends at `end`."""
     torn: int | None = None
-    """Offset of a half-written record in the last segment, to be cut there."""
+    """The offset of a half-written record in the last segment, where the file must be truncated."""
     void_to: int | None = None
-    """Index of a snapshot that voids all entries: the log is to be reset before it goes on."""
+    """The index of a snapshot that invalidates all entries. If set, the log must be reset first."""
 
 
 def read_log(disk: Disk, directory: Path, identity: Identity) -> LogContents:
@@ -73,7 +75,7 @@ def _read_segment(disk: Disk, contents: LogContents, segment: Segment) -> None:
 
 
 def _take(contents: LogContents, segment: Segment, record: Record) -> None:
-    """Carry out one record."""
+    """Apply one record of the log to `contents`."""
     if (record.kind == RecordKind.SEGMENT) != (record.offset == 0):
         raise records.Corrupt(record.offset, f"a record of kind {record.kind} cannot stand here")
     try:
@@ -117,10 +119,10 @@ def _take_batch(contents: LogContents, record: Record) -> None:
 
 
 def continues(entries: list[Entry], snapshot: SnapshotMeta) -> bool:
-    """Whether the log that these entries are goes on from the state of `snapshot`.
+    """Whether these log entries are consistent with `snapshot`, and so continue from it.
 
-    It does not if the process ended between taking over a leader's snapshot and writing that the
-    log before is void: then it ends before the snapshot does, or has other entries.
+    They are not if the process died between installing a leader's snapshot and resetting the log.
+    The log then ends before the snapshot does, or has different entries.
     """
     if not entries or entries[0].index > snapshot.index:
         return True
@@ -129,23 +131,25 @@ def continues(entries: list[Entry], snapshot: SnapshotMeta) -> bool:
 
 
 def void(contents: LogContents, snapshot: SnapshotMeta) -> None:
-    """Take the log for void behind `snapshot`."""
+    """Discard all entries, and mark the log to be reset after `snapshot`."""
     contents.entries.clear()
     contents.void_to = snapshot.index
 
 
 def enter_term(contents: LogContents, snapshot: SnapshotMeta) -> None:
-    """Be in the term of `snapshot` at least: it had a leader, for whom no member votes again."""
+    """Raise the term to that of `snapshot`. That term had a leader, so no member votes in it
+    again.
+    """
     state = contents.hard_state
     if state.term < snapshot.term:
         contents.hard_state = HardState(snapshot.term, commit=max(state.commit, snapshot.index))
 
 
 def with_base(entries: list[Entry], snapshot: SnapshotMeta) -> tuple[tuple[Entry, ...], int]:
-    """The entries that a core can start from beside `snapshot`, and the term before the first.
+    """Return the entries for a core to start from beside `snapshot`, and the term before the first.
 
-    Where the log begins behind the very first entry and before the snapshot's end, its first entry
-    is given up for its term.
+    If the log begins after index 1 but within the snapshot, its first entry is dropped to supply
+    that term.
     """
     if not entries or entries[0].index == 1 or entries[0].index > snapshot.index:
         return tuple(entries), 0

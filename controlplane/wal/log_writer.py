@@ -1,13 +1,13 @@
-"""Appends to the log. Deciding is done in the caller's thread, the disk's part in jobs.
+"""Appends to the write-ahead log. The caller's thread prepares each write, and a job does the I/O.
 
-Every method frames what is to be written, moves the writer's position on and returns a job: a
-function that does the system calls, to be run on the disk's worker in the order in which the
-methods were called. When a job is done, its bytes survive a crash.
+Every method frames its data, advances the writer's position and returns a job: a function that
+makes the system calls. Jobs must run on the disk's worker in the order in which the methods were
+called. When a job is done, its bytes survive a crash.
 
-When a job raises, every later one does, and writes nothing: a sync that failed cannot be repeated,
-since the kernel may have forgotten what it was to write, and says that all is well the next time.
-The bytes may then be in the page cache and nowhere else, where the next process reads them; so it
-writes the last record once more before it relies on it.
+Once a job raises, every later one raises too and writes nothing. A failed sync cannot be retried,
+since the kernel may have dropped the data and report success the next time. The bytes may then be
+only in the page cache, where the next process reads them; so that process writes the last record
+once more before it relies on it.
 """
 
 from collections.abc import Callable, Sequence
@@ -25,27 +25,28 @@ Job = Callable[[], None]
 
 
 class LogFailed(OSError):
-    """An earlier job failed, and so does each after it."""
+    """An earlier write to the log failed, so all later ones fail too."""
 
 
 SEGMENT_BYTES = 16 * 1024 * 1024
-"""A segment is closed when it has grown beyond this."""
+"""Size in bytes beyond which a segment is closed and the next one started."""
 _ALLOCATE_BYTES = 1024 * 1024
-"""Zeros are written ahead in pieces of this size, or of a segment if that is smaller: a sync that
-need not grow the file is faster."""
+"""Segments are preallocated with zeros in steps of this size, or of a whole segment if that is
+smaller, because a sync that does not grow the file is faster.
+"""
 
 
 @dataclass(slots=True)
 class _OpenSegment:
-    """The file that jobs write to; touched by jobs only."""
+    """The open segment file, which only jobs may touch."""
 
     file: File
     allocated: int
-    """Size of the file, as far as it is known to be zeros beyond what was written."""
+    """The allocated size of the file, which is known to be zeros after the written data."""
 
 
 class LogWriter:
-    """The end of one member's log."""
+    """Writes to the end of one member's write-ahead log."""
 
     def __init__(
         self, disk: Disk, directory: Path, contents: LogContents, segment_bytes: int = SEGMENT_BYTES
@@ -64,10 +65,12 @@ class LogWriter:
         self._void_to = contents.void_to
         self._open: _OpenSegment | None = None
         self._failure: BaseException | None = None
-        """What a job raised."""
+        """The exception of the first job that failed."""
 
     def open(self) -> Job:
-        """Begin to write: cut off what is torn, void what is stale; make what is missing."""
+        """Return the job that opens the log: it truncates a torn tail, resets a stale log or
+        creates one.
+        """
         if not self._segments:
             return self._begin_segment()
         go_on = self._go_on()
@@ -77,7 +80,7 @@ class LogWriter:
         return lambda: (go_on(), void())[1]
 
     def _go_on(self) -> Job:
-        """Open the last segment where the log ends."""
+        """Return the job that opens the last segment at the end of the log."""
         path, end, torn, last = self._segments[-1].path, self._end, self._torn, self._last_record
 
         def job() -> None:
@@ -91,7 +94,9 @@ class LogWriter:
         return self._unless_failed(job)
 
     def append(self, hard_state: HardState | None, entries: Sequence[Entry]) -> Job:
-        """Write a batch: all of it survives, or none."""
+        """Return the job that writes a batch atomically: after a crash, all of it is there or
+        none.
+        """
         # A new segment begins with what is durable; the batch may not come to be.
         begin = self._begin_segment() if self._end >= self._segment_bytes else None
         self._hard_state = hard_state or self._hard_state
@@ -102,7 +107,9 @@ class LogWriter:
         return write if begin is None else lambda: (begin(), write())[1]
 
     def reset(self, hard_state: HardState | None, index: int) -> Job:
-        """A snapshot up to `index` was installed: void the log, go on behind it."""
+        """Return the job that discards the log and restarts it after a snapshot installed at
+        `index`.
+        """
         # What the log has behind the snapshot is void, what the snapshot has is committed.
         self._hard_state = replace(hard_state or self._hard_state, commit=index)
         self._next_index = index + 1
@@ -111,7 +118,9 @@ class LogWriter:
         return lambda: (write(), begin())[1]
 
     def remove_before(self, index: int) -> Job:
-        """Remove the segments that have no entry from `index` on; the last one stays."""
+        """Return the job that removes the segments with no entry at or after `index`, except the
+        last one.
+        """
         count = 0
         while count + 1 < len(self._segments) and self._segments[count + 1].first_index <= index:
             count += 1
@@ -151,7 +160,7 @@ class LogWriter:
         return job
 
     def _write(self, offset: int, data: bytes) -> None:
-        """Job: write `data`, having made room for it."""
+        """Job: write `data`, first preallocating room for it if needed."""
         target = self._open
         if target is None:
             raise RuntimeError("the log is not open")
@@ -161,7 +170,9 @@ class LogWriter:
         target.file.write(offset, data, sync=True)
 
     def _begin_segment(self) -> Job:
-        """Close the last segment and make the next; its first record is written with it."""
+        """Return the job that closes the last segment and creates the next, with its first
+        record.
+        """
         sequence = self._segments[-1].sequence + 1 if self._segments else 1
         head = SegmentHead(self._identity, sequence, self._next_index, self._hard_state)
         path = segments.path_of(self._directory, sequence, self._next_index)
@@ -173,7 +184,7 @@ class LogWriter:
         return self._unless_failed(lambda: self._create(path, data))
 
     def _create(self, path: Path, data: bytes) -> None:
-        """Job: a segment appears with its first record, or not at all."""
+        """Job: create a segment atomically, so that it never exists without its first record."""
         if self._open is not None:
             self._open.file.close()
             self._open = None

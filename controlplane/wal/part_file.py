@@ -1,4 +1,4 @@
-"""A file that is written beside its place, and gets its name when it is known to be whole."""
+"""Writes a file under a temporary `.part` name, and renames it once it is known to be complete."""
 
 from pathlib import Path
 
@@ -8,10 +8,13 @@ PART_SUFFIX = ".part"
 
 
 class PartFile:
-    """One such file; its first write removes what an earlier attempt left. May raise OSError."""
+    """A file being written under a temporary name. Its methods may raise OSError.
+
+    The first write removes whatever an earlier attempt left.
+    """
 
     def __init__(self, disk: Disk, target: Path, *, origin: str = "") -> None:
-        """With different `origin`s, several can be on the way to the same place."""
+        """Files with different `origin`s can be written for the same `target` at the same time."""
         self._disk = disk
         self._target = target
         self.path = target.with_name(target.name + origin + PART_SUFFIX)
@@ -27,17 +30,17 @@ class PartFile:
         self.size += len(data)
 
     def sync(self) -> None:
-        """Make all of it durable; nothing more is written then."""
+        """Make the file durable and close it. Nothing more may be written."""
         if self._file is not None:
             self._file.sync()
             self._close()
 
     def name(self) -> None:
-        """Give it its name: from then on it counts."""
+        """Rename the file to its final name, which makes it valid."""
         self._disk.rename(self.path, self._target)
 
     def abandon(self) -> None:
-        """Leave nothing of it, unless it is in its place."""
+        """Close the file and remove it, unless it already has its final name."""
         self._close()
         self._remove()
 

@@ -1,4 +1,4 @@
-"""Records: how anything is framed on disk, and how torn and corrupt tails are distinguished. Pure.
+"""The framing of records on disk, and how a torn write is distinguished from corruption. Pure.
 
     offset  size
          0     2  magic
@@ -6,25 +6,26 @@
          3     1  kind
          4     1  mask
          5     4  length of the payload
-         9     4  checksum of the record before (0 for the first of all)
-        13     4  checksum of the payload as it stands here
-        17     4  checksum of the 17 bytes before this; it is that of the record
+         9     4  checksum of the previous record (0 for the very first)
+        13     4  checksum of the payload as stored
+        17     4  checksum of the 17 bytes before this, which is the record's checksum
         21        payload, each byte XOR the mask
-                1  end: D6
+               1  end marker: D6
 
-All numbers are little-endian, checksums are CRC-32C. Version 1 had neither mask nor end, and one
-checksum, zlib's CRC-32 of version, kind, length, checksum before and payload. Such records are
-read, also where newer ones follow them in the same file.
+All numbers are little-endian, and checksums are CRC-32C. Version 1 had neither mask nor end marker,
+and a single checksum: zlib's CRC-32 of version, kind, length, previous checksum and payload. Such
+records are still read, even if newer ones follow them in the same file.
 
-A batch of the log is one record and is synced before the next is written, hence at most the last
-record of a log can be half written. The rest of a segment is zeros, so a torn record shows as a
-sector (512 bytes, the unit in which disks write) that is still all zeros: by mask and end, a whole
-record has none. A record that is wrong in another way, or has an intact one after it, was complete
-once and has been damaged since. How far a record goes is taken from its header only if that is
-intact.
+A batch of the log is one record and is synced before the next is written, so only the last record
+of a log can be half written. The rest of a segment is zeros, so a torn record has a sector (512
+bytes, the unit in which disks write) that is still all zeros; thanks to the mask and the end
+marker, a complete record has none. A record that is wrong in any other way, or has an intact one
+after it, was once complete and has been damaged since. A record's length is trusted only if its
+header is intact.
 
-A file that ends where a record ends is taken as it is: nothing shows that there was more. Where
-that can be known, it is from elsewhere: the next segment continues a checksum that is not there.
+A file that ends exactly at the end of a record is accepted, because nothing in it shows that there
+was more. Such a loss is detected only if the next segment continues from a checksum that is
+missing.
 """
 
 import re
@@ -41,7 +42,7 @@ from podling.controlplane.wal.checksums import crc32c
 VERSION = 2
 MAGIC = b"\xd6\x70"
 MAX_PAYLOAD = 1 << 30
-"""Larger lengths are taken for damage."""
+"""Longest payload in bytes. A larger length is treated as damage."""
 
 _HEADER_1 = struct.Struct("<2sBBIII")
 _COVERED_1 = struct.Struct("<BBII")
@@ -52,40 +53,42 @@ HEADER_SIZE = _HEADER.size + _CHECKSUM.size
 OVERHEAD = HEADER_SIZE + len(_END)
 """Bytes by which a record is longer than its payload."""
 _SIZES = {1: _HEADER_1.size, 2: HEADER_SIZE}
-"""Of the header, by version."""
+"""The size of the header in bytes, by version."""
 _SECTOR = 512
 _RUN = _SECTOR - HEADER_SIZE
-"""This many equal bytes of payload can fill a sector, beside the end of the header."""
+"""The shortest run of equal payload bytes that can fill a sector together with the header's end."""
 _LOOKED_AT = 1 << 30
-"""Bytes checked at most in search of an intact record: hostile ones overlap without end."""
+"""Most bytes checked when searching for an intact record, since crafted ones can overlap
+endlessly.
+"""
 
 
 class RecordKind(IntEnum):
-    """The values are on disk."""
+    """The type of a record. The values are stored on disk."""
 
     SEGMENT = 1
-    """First of every segment of the log."""
+    """The first record of every segment of the log."""
     BATCH = 2
     """Entries and a hard state that were written together."""
     RESET = 3
-    """A leader's snapshot was installed: the log before is void."""
+    """A leader's snapshot was installed, which invalidates the log before this record."""
     SNAPSHOT = 16
-    """First of a snapshot file."""
+    """The first record of a snapshot file."""
     CHUNK = 17
     """A piece of the state machine's state."""
     END = 18
-    """Last of a snapshot file: it is complete."""
+    """The last record of a snapshot file, which marks it as complete."""
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One intact record, where it stands and where the next one would."""
+    """One intact record, with its offset and the offset at which the next one would start."""
 
     version: int
     kind: int
     payload: bytes
     previous: int
-    """Checksum of the record before."""
+    """The checksum of the previous record."""
     checksum: int
     offset: int
     end: int
@@ -100,7 +103,7 @@ class Torn(Exception):
 
 
 class Corrupt(Exception):
-    """A record is not what was written."""
+    """A record was damaged after it was written."""
 
     def __init__(self, offset: int, reason: str) -> None:
         super().__init__(f"byte {offset}: {reason}")
@@ -118,10 +121,10 @@ def encode(kind: RecordKind, payload: bytes, previous: int) -> tuple[bytes, int]
 
 
 def decode(data: bytes, previous: int | None, start: int = 0) -> Iterator[Record]:
-    """The records of a segment, in order, up to the zeros behind the last one.
+    """Yield the records of a segment in order, up to the zeros after the last one.
 
-    `previous` is the checksum before the first record, None to take what it says. Raises Torn or
-    Corrupt after the intact ones.
+    `previous` is the checksum that the first record must continue from; None accepts any. Raises
+    Torn or Corrupt after yielding the intact records.
     """
     offset = start
     while offset < len(data):
@@ -137,7 +140,7 @@ def decode(data: bytes, previous: int | None, start: int = 0) -> Iterator[Record
 
 
 def decode_stream(chunks: Iterable[bytes]) -> Iterator[Record]:
-    """The records of a file that is complete, read piece by piece; anything else is Corrupt."""
+    """Yield the records of a complete file that is read in chunks. Any defect raises Corrupt."""
     buffer = bytearray()
     offset, previous = 0, 0
     for chunk in chunks:
@@ -160,7 +163,9 @@ def decode_stream(chunks: Iterable[bytes]) -> Iterator[Record]:
 
 
 def _mask_for(payload: bytes) -> int:
-    """The least mask that leaves no sector of zeros; 0 also if every one does."""
+    """Return the smallest XOR mask that leaves no sector of zeros in the payload, or 0 if none
+    does.
+    """
     # Runs of zeros are rare, and a run of this length has a byte at a multiple of it.
     if len(payload) < _RUN or 0 not in payload[::_RUN]:
         return 0
@@ -169,12 +174,12 @@ def _mask_for(payload: bytes) -> int:
 
 @lru_cache
 def _masked(mask: int) -> bytes:
-    """What each byte becomes, for `translate`; the same back again."""
+    """Return the `translate` table that XORs each byte with `mask`. It is its own inverse."""
     return bytes(byte ^ mask for byte in range(256))
 
 
 class _Header(NamedTuple):
-    """What precedes a payload; of version 1 it is not known to be intact."""
+    """A record's header. One of version 1 has no checksum of its own, so it may not be intact."""
 
     version: int
     kind: int
@@ -183,17 +188,17 @@ class _Header(NamedTuple):
     previous: int
     payload_checksum: int
     checksum: int
-    """Of the record, as its successor says it."""
+    """The record's checksum, which the next record repeats."""
     size: int
 
     @property
     def whole(self) -> int:
-        """Bytes of the record."""
+        """The size of the whole record in bytes."""
         return self.size + self.length + (len(_END) if self.version > 1 else 0)
 
 
 def _header(data: bytes | bytearray, offset: int) -> _Header | None:
-    """The header at `offset`, if there is one that makes sense."""
+    """Return the header at `offset`, or None if there is no plausible one."""
     version = data[offset + 2] if offset + 2 < len(data) else 0
     size = _SIZES.get(version)
     if size is None or offset + size > len(data):
@@ -232,7 +237,7 @@ def _intact(data: bytes, offset: int) -> Record | None:
 
 
 def _newer(data: bytes | bytearray, offset: int) -> str:
-    """What to say of a record of a version that is not known here; nothing of any other."""
+    """Return the error message if the record has a newer version than is known; otherwise ""."""
     magic, version = data[offset : offset + 2], data[offset + 2 : offset + 3]
     if magic != MAGIC or version <= bytes([VERSION]):
         return ""
@@ -243,7 +248,7 @@ def _newer(data: bytes | bytearray, offset: int) -> str:
 
 
 def _verdict(data: bytes, offset: int) -> Torn | Corrupt:
-    """Why there is no intact record at `offset`."""
+    """Classify the broken record at `offset` as torn or corrupt."""
     if reason := _newer(data, offset):
         return Corrupt(offset, reason)
     position = find_intact(data, offset + 1)
@@ -267,7 +272,10 @@ _BEGIN = re.compile(
 
 
 def find_intact(data: bytes, start: int) -> int | None:
-    """Where an intact record begins, from `start` on; where one may, if finding out takes long."""
+    """Return the offset of the next intact record from `start` on, or None.
+
+    If the search takes too long, it returns the next place where a record might begin.
+    """
     looked_at = 0
     for match in _BEGIN.finditer(data, start):
         position = match.start()
@@ -279,7 +287,7 @@ def find_intact(data: bytes, start: int) -> int | None:
 
 
 def _has_zero_sector(data: bytes, start: int, end: int) -> bool:
-    """Whether part of what goes from `start` to `end` never reached the disk."""
+    """Whether any sector between `start` and `end` is all zeros, and so never reached the disk."""
     if end > len(data):
         return True
     while start < end:

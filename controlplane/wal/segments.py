@@ -1,4 +1,4 @@
-"""Segments of the log: their names and their first record. Pure."""
+"""The file names and the header record of the log's segments. Pure."""
 
 import re
 import struct
@@ -14,7 +14,7 @@ _HEAD = struct.Struct("<QQQQ")
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Whose data it is."""
+    """The cluster and member that a data directory belongs to."""
 
     cluster_id: int
     member_id: int
@@ -25,24 +25,26 @@ class Identity:
 
 @dataclass(frozen=True, slots=True)
 class Segment:
-    """A file of the log."""
+    """One segment file of the log."""
 
     path: Path
     sequence: int
-    """Counts up without gaps."""
+    """The segment's number. Numbers increase without gaps."""
     first_index: int
-    """No entry below this one was written into it, except to overwrite uncommitted ones."""
+    """The lowest entry index written to the segment, except for overwrites of uncommitted
+    entries.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class SegmentHead:
-    """What the first record of a segment says."""
+    """The contents of a segment's first record."""
 
     identity: Identity
     sequence: int
     first_index: int
     hard_state: HardState
-    """As of its beginning, so that older segments can be removed."""
+    """The hard state when the segment was started, so that older segments can be removed."""
 
 
 def path_of(directory: Path, sequence: int, first_index: int) -> Path:
@@ -50,7 +52,7 @@ def path_of(directory: Path, sequence: int, first_index: int) -> Path:
 
 
 def parse_name(path: Path) -> Segment | None:
-    """The segment that a file of this name is; None for any other file."""
+    """Return the segment that a file name describes, or None for any other file."""
     match = _NAME.fullmatch(path.name)
     return Segment(path, int(match[1], 16), int(match[2], 16)) if match else None
 
@@ -61,7 +63,7 @@ def encode_head(head: SegmentHead) -> bytes:
 
 
 def decode_head(data: bytes) -> SegmentHead:
-    """Raises encoding.UnknownFormat."""
+    """Decode a segment's first record. Raises encoding.UnknownFormat."""
     try:
         cluster_id, member_id, sequence, first_index = _HEAD.unpack_from(data)
         hard_state = encoding.decode_hard_state(data, _HEAD.size)

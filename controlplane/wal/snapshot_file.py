@@ -1,7 +1,7 @@
-"""Snapshot files: written beside, checked, then renamed; read back piece by piece.
+"""Snapshot files, which are written under a temporary name, verified, renamed, and read in chunks.
 
-A file is a record that names the snapshot and its owner's cluster, records with pieces of state,
-and a last record that counts them. A leader streams the file as it is to a follower.
+A file has a record with the snapshot's metadata and cluster ID, records with chunks of state, and a
+last record that counts them. A leader streams the file unchanged to a follower.
 """
 
 import re
@@ -18,7 +18,7 @@ from podling.controlplane.wal.part_file import PartFile
 from podling.controlplane.wal.records import RecordKind
 
 READ_BYTES = 256 * 1024
-"""Pieces in which files are read and streamed."""
+"""Size in bytes of the chunks in which files are read and streamed."""
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.snap")
 _HEAD = struct.Struct("<Q")
@@ -27,7 +27,7 @@ _END = struct.Struct("<QQ")
 
 @dataclass(frozen=True, slots=True)
 class SnapshotName:
-    """A complete snapshot file, as its name says."""
+    """A complete snapshot file, with the index and term from its name."""
 
     path: Path
     index: int
@@ -49,7 +49,7 @@ def names(disk: Disk, directory: Path) -> list[SnapshotName]:
 
 
 def encode(cluster_id: int, snapshot: SnapshotMeta, state: Iterable[bytes]) -> Iterator[bytes]:
-    """The bytes of a snapshot file, a record at a time; `state` is drawn from as they are."""
+    """Yield the bytes of a snapshot file one record at a time, consuming `state` lazily."""
     head = _HEAD.pack(cluster_id) + encoding.encode_snapshot(snapshot)
     data, checksum = records.encode(RecordKind.SNAPSHOT, head, 0)
     yield data
@@ -67,16 +67,18 @@ class SnapshotPart(PartFile):
     def __init__(
         self, disk: Disk, directory: Path, snapshot: SnapshotMeta, *, received: bool = False
     ) -> None:
-        """`received` from a leader; this member may be saving the same one itself meanwhile."""
+        """`received` marks a snapshot from a leader, which this member may also be saving
+        itself.
+        """
         super().__init__(disk, path_of(directory, snapshot), origin=".received" if received else "")
 
     def finish(self, cluster_id: int) -> None:
-        """Make it durable, read it back, and give it its name. Raises Damaged."""
+        """Sync the file, verify it by reading it back, and rename it. Raises Damaged."""
         self.seal(cluster_id)
         self.name()
 
     def seal(self, cluster_id: int) -> None:
-        """Make it durable and read it back. Raises Damaged."""
+        """Sync the file and verify it by reading it back. Raises Damaged."""
         if not self.size:
             raise Damaged(self.path, 0, "nothing was written", SNAPSHOT_REMEDY)
         self.sync()
@@ -87,14 +89,16 @@ class SnapshotPart(PartFile):
 
 
 def check(disk: Disk, path: Path, cluster_id: int) -> SnapshotMeta:
-    """Read the whole file; return what it is a snapshot of. Raises Damaged."""
+    """Verify a whole snapshot file and return its metadata. Raises Damaged."""
     for _ in read_state(disk, path, cluster_id):
         pass
     return read_head(disk, path, cluster_id)
 
 
 def read_head(disk: Disk, path: Path, cluster_id: int | None) -> SnapshotMeta:
-    """What the file is a snapshot of, in this cluster or in any. Raises Damaged."""
+    """Return a snapshot file's metadata. A `cluster_id` of None accepts any cluster. Raises
+    Damaged.
+    """
     chunks = disk.read_chunks(path, READ_BYTES)
     try:
         for record in records.decode_stream(chunks):
@@ -105,7 +109,9 @@ def read_head(disk: Disk, path: Path, cluster_id: int | None) -> SnapshotMeta:
 
 
 def read_state(disk: Disk, path: Path, cluster_id: int | None) -> Iterator[bytes]:
-    """The pieces of state in the file. Raises Damaged, perhaps after some of them."""
+    """Yield the chunks of state in a snapshot file. Raises Damaged, possibly after yielding
+    some.
+    """
     count = size = 0
     complete = False
     try:

@@ -1,1 +1,1 @@
-"""Who the members are, and how that changes."""
+"""The cluster's membership, and the changes that add, remove, promote and update members."""

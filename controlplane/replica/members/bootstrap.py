@@ -1,4 +1,4 @@
-"""Ids of a cluster that starts, as etcd derives them, so that members with the same flags agree.
+"""Derives a new cluster's IDs as etcd does, so that members with the same flags agree on them.
 
 Source: etcd, server/etcdserver/api/membership (computeMemberId, genID).
 """
@@ -8,12 +8,12 @@ from collections.abc import Iterable
 
 
 def member_id_of(peer_urls: Iterable[str], token: str) -> int:
-    """The id of a member that has these peer URLs in the cluster begun with `token`."""
+    """Return the ID of the member with these peer URLs in the cluster founded with `token`."""
     return _number("".join(sorted(peer_urls)).encode() + token.encode())
 
 
 def cluster_id_of(member_ids: Iterable[int]) -> int:
-    """The id of the cluster that begins with these members."""
+    """Return the ID of the cluster that is founded with these members."""
     return _number(b"".join(each.to_bytes(8, "big") for each in sorted(member_ids)))
 
 

@@ -1,7 +1,7 @@
-"""Who the members are: names and addresses beside the voters and learners that Raft counts. Pure.
+"""The cluster's members, with the names and addresses that Raft itself does not track. Pure.
 
-A `Membership` is a value. It travels in `Configuration.context`, so that the log says who the
-members are and how they are reached in one entry, and both change together or not at all.
+A `Membership` is an immutable value. It is stored in `Configuration.context`, so that one log entry
+says both who the members are and how to reach them, and the two always change together.
 """
 
 import json
@@ -22,11 +22,11 @@ from podling.controlplane.replica.errors import (
 
 FORMAT = 1
 MAX_LEARNERS = 1
-"""As many as etcd allows by default: each costs its leader a stream of the whole log."""
+"""Most learners allowed, as in etcd by default. Each costs the leader a stream of the whole log."""
 
 
 class UnknownMembership(ValueError):
-    """Bytes that are no membership, or one that a newer program wrote."""
+    """The bytes are not a valid membership, or were written by a newer release."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,17 +34,17 @@ class Member:
     """One member of the cluster."""
 
     name: str
-    """Such as `replica-1`; empty until the member has started and published it."""
+    """The name, such as `replica-1`; empty until the member has started and published it."""
     peer_urls: tuple[str, ...]
-    """Where the others reach it: `http://host:port`, or `https://host:port`."""
+    """The URLs at which other members reach it: `http://host:port` or `https://host:port`."""
     client_urls: tuple[str, ...] = ()
-    """Where clients reach it, as it published them; nothing here uses them."""
+    """The URLs that the member has published for clients. Nothing in this package uses them."""
     learner: bool = False
-    """Gets the log and has no vote (Raft thesis, section 4.2.1)."""
+    """Whether the member receives the log without voting (Raft thesis, section 4.2.1)."""
 
     @property
     def started(self) -> bool:
-        """Whether it was ever heard of since it was added."""
+        """Whether the member has ever started since it was added."""
         return bool(self.name)
 
     @property
@@ -58,10 +58,10 @@ class Membership:
     """All members, and those that were removed and may not come back."""
 
     members: Mapping[int, Member] = field(default_factory=dict)
-    """By member id."""
+    """The current members, by member ID."""
     removed: frozenset[int] = frozenset()
     version: int = 0
-    """Counts the changes, so that of two it can be said which is the newer."""
+    """The number of changes so far, which tells which of two memberships is newer."""
 
     def __post_init__(self) -> None:
         ordered = MappingProxyType(dict(sorted(self.members.items())))
@@ -86,7 +86,10 @@ class Membership:
         )
 
     def with_added(self, member_id: int, member: Member) -> "Membership":
-        """Raises MemberRemoved, MemberExists, PeerUrlExists or TooManyLearners."""
+        """Return the membership with a member added.
+
+        Raises MemberRemoved, MemberExists, PeerUrlExists or TooManyLearners.
+        """
         if member_id in self.removed:
             raise MemberRemoved(f"member {member_id:x} was removed; its id cannot be used again")
         if member_id in self.members:
@@ -100,19 +103,25 @@ class Membership:
         return self._with({**self.members, member_id: member})
 
     def with_removed(self, member_id: int) -> "Membership":
-        """Raises MemberNotFound, or MemberRemoved if that is the reason."""
+        """Return the membership without a member. Raises MemberNotFound, or MemberRemoved if it
+        already was.
+        """
         self.member(member_id)
         members = {number: each for number, each in self.members.items() if number != member_id}
         return replace(self._with(members), removed=self.removed | {member_id})
 
     def with_urls(self, member_id: int, peer_urls: tuple[str, ...]) -> "Membership":
-        """The member is reached elsewhere now. Raises as `with_removed`, and PeerUrlExists."""
+        """Return the membership with a member's peer URLs replaced. Raises MemberNotFound or
+        PeerUrlExists.
+        """
         member = self.member(member_id)
         self._check_urls(member_id, peer_urls)
         return self._with({**self.members, member_id: replace(member, peer_urls=peer_urls)})
 
     def with_promoted(self, member_id: int) -> "Membership":
-        """The learner votes from now on. Raises as `with_removed`, and MemberNotLearner."""
+        """Return the membership with a learner made a voter. Raises MemberNotFound or
+        MemberNotLearner.
+        """
         member = self.member(member_id)
         if not member.learner:
             raise MemberNotLearner(f"member {member_id:x} votes already")
@@ -127,7 +136,7 @@ class Membership:
         return self if updated == member else self._with({**self.members, member_id: updated})
 
     def member(self, member_id: int) -> Member:
-        """Raises MemberRemoved or MemberNotFound."""
+        """Return the member with this ID. Raises MemberRemoved or MemberNotFound."""
         if member_id in self.removed:
             raise MemberRemoved(f"member {member_id:x} was removed")
         if member_id not in self.members:
@@ -153,16 +162,16 @@ def configuration_of(membership: Membership) -> Configuration:
 
 
 def membership_of(configuration: Configuration, first: Membership) -> Membership:
-    """Who the members of a configuration are; raises UnknownMembership.
+    """Return the membership stored in a Raft configuration. Raises UnknownMembership.
 
-    One without context is of a cluster that was begun by a program which knew no changes of
-    membership, and has seen none since: its members are the `first` ones.
+    A configuration without a context comes from a cluster that was founded by a release without
+    membership changes and has had none since, so its members are the `first` ones.
     """
     return decode(configuration.context) if configuration.context else first
 
 
 def encode(membership: Membership) -> bytes:
-    """The same bytes for equal memberships, everywhere."""
+    """Encode a membership. Equal memberships give the same bytes on every member."""
     value = {
         "format": FORMAT,
         "version": membership.version,
@@ -182,7 +191,7 @@ def encode(membership: Membership) -> bytes:
 
 
 def decode(data: bytes) -> Membership:
-    """Raises UnknownMembership."""
+    """Decode a membership. Raises UnknownMembership."""
     try:
         value = json.loads(data)
         if value["format"] != FORMAT:

@@ -1,4 +1,4 @@
-"""Changes of membership as a replica offers them: checked, asked for again while that is safe."""
+"""The membership changes that a replica offers. Each is checked, and retried while that is safe."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -25,9 +25,9 @@ Edit = Callable[[Membership], Membership]
 
 
 class MembershipChanges:
-    """Makes one change at a time, whichever member receives the request.
+    """Makes membership changes one at a time, on whichever member receives the request.
 
-    Deadlines are by the event loop's clock.
+    Deadlines are on the event loop's clock.
     """
 
     def __init__(
@@ -81,12 +81,12 @@ class MembershipChanges:
         return await self._change(lambda now: now.with_published(me, name, client_urls), deadline)
 
     async def _change(self, edit: Edit, deadline: float) -> Membership:
-        """Make the members what `edit` says, unless that is nothing new; return them.
+        """Apply `edit` to the membership, unless it changes nothing, and return the result.
 
         The configuration never becomes a joint one (Raft paper, section 6). Every edit adds,
-        removes or promotes at most one member, and the core takes a change only of the
-        configuration that the edit was made from, so the sets of voters before and after differ in
-        one member at most: any two majorities of them share one (thesis, section 4.1).
+        removes or promotes at most one member, and the core accepts a change only for the
+        configuration that the edit was based on. So the old and new voters differ by at most one
+        member, and any two of their majorities overlap (thesis, section 4.1).
         """
         async with self._my_turn(deadline):
             while True:
@@ -113,7 +113,7 @@ class MembershipChanges:
             running.changes.forget(change)
 
     async def _catch_up(self, deadline: float) -> None:
-        """Know all changes that were committed before; raises NoLeader."""
+        """Wait until all previously committed changes are applied here. Raises NoLeader."""
         await self._running().read_index(deadline)
 
     async def _pause(self, deadline: float) -> None:
@@ -135,7 +135,9 @@ class MembershipChanges:
             self._turn.release()
 
     def _check_versions(self, after: Membership) -> None:
-        """A member of an older program would have to stop at the change; raises OldMembers."""
+        """Raise OldMembers if a member runs an older release, which would have to stop at the
+        change.
+        """
         old = [
             after.members[peer].name or f"{peer:x}"
             for peer, version in sorted(self._transport.wire_versions().items())
@@ -152,7 +154,7 @@ class MembershipChanges:
 
 
 def _raise_if_final(refusal: Refusal) -> None:
-    """Some refusals do not pass by themselves."""
+    """Raise the matching error if the refusal is one that should not be retried here."""
     if refusal is Refusal.LEARNER_BEHIND:
         raise LearnerNotReady("the learner has not caught up with the leader yet; try again later")
     if refusal is Refusal.INVALID:

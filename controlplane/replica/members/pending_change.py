@@ -1,12 +1,12 @@
-"""The change of membership that this replica asks for: from the call to its being committed.
+"""Tracks this replica's requested membership change, from the call until it is committed.
 
-The leader appends a change only if the configuration that it was made for is in force, and one at a
-time (`RawNode.propose_configuration`). So there are these ends:
+The leader appends one change at a time, and only if the configuration that it is based on is in
+force (`RawNode.propose_configuration`). So a change has these outcomes:
 
-    committed          the entry was applied, here
-    refused            nothing was appended; the reason says whether trying again makes sense
-    lost               another change, or an entry of a later term, was applied instead: try again
-    unknown            time is up, or a snapshot has replaced the log
+    committed          the entry was applied on this replica
+    refused            nothing was appended; the reason says whether a retry makes sense
+    lost               another change, or an entry of a later term, was applied instead: retry
+    unknown            the deadline passed, or a snapshot has replaced the log
 """
 
 import asyncio
@@ -19,24 +19,24 @@ from podling.controlplane.replica.errors import NoLeader, ProposalTimeout, Repli
 
 @dataclass(slots=True, eq=False)
 class Change:
-    """One change on its way."""
+    """One membership change in progress."""
 
     base: Configuration
     proposed: Configuration
     deadline: float
-    """Event loop time."""
+    """The deadline, on the event loop's clock."""
     future: "asyncio.Future[Refusal | None]" = field(
         default_factory=lambda: asyncio.get_running_loop().create_future()
     )
-    """None: committed. Otherwise nothing was changed."""
+    """Resolves to None if the change was committed, or to the refusal if nothing was changed."""
     term: int = 0
     """The term in which it was submitted; 0 while it is queued."""
     request: int = 0
-    """Under which it was passed on to the leader; 0 if this replica leads."""
+    """The request number under which it was forwarded to the leader; 0 if this replica leads."""
 
 
 class PendingChange:
-    """At most one change at a time; each caller waits for the one before."""
+    """Holds the one membership change in progress. Each caller waits for the previous one."""
 
     def __init__(self) -> None:
         self._change: Change | None = None
@@ -51,15 +51,17 @@ class PendingChange:
         self._change = change
 
     def submitted(self, change: Change, term: int, request: int) -> None:
-        """It is in this replica's log (`request` 0), or on its way to the leader of `term`."""
+        """Record that the change is in this replica's log (`request` 0) or forwarded to `term`'s
+        leader.
+        """
         change.term, change.request = term, request
 
     def refused_at_once(self, change: Change, reason: Refusal) -> None:
-        """It was not even passed on."""
+        """Settle a change that the local core refused without forwarding it."""
         self._settle(change, reason)
 
     def refused(self, request: int, reason: Refusal) -> bool:
-        """The leader has not taken `request`; whether that was the change."""
+        """Record that the leader refused `request`, and return whether that was this change."""
         change = self._change
         if change is None or not request or change.request != request:
             return False
@@ -67,7 +69,7 @@ class PendingChange:
         return True
 
     def applied(self, configuration: Configuration) -> None:
-        """An entry with this configuration was applied."""
+        """Settle the change, if an applied entry with this configuration decides it."""
         change = self._change
         if change is None:
             return
@@ -78,13 +80,17 @@ class PendingChange:
             self._settle(change, Refusal.CHANGED)
 
     def entered_term(self, term: int) -> None:
-        """An entry of `term` was applied: what was submitted in an earlier one is lost."""
+        """Record that an entry of `term` was applied, so a change submitted in an earlier term is
+        lost.
+        """
         change = self._change
         if change is not None and 0 < change.term < term:
             self._settle(change, Refusal.NOT_NOW)
 
     def restored(self, configuration: Configuration) -> None:
-        """A snapshot has replaced the log: the change may be in it, and may have been undone."""
+        """Settle the change after a snapshot replaced the log; its outcome is unknown unless that
+        has it.
+        """
         change = self._change
         if change is None or not change.term:
             return
@@ -94,13 +100,15 @@ class PendingChange:
             self._settle(change, ProposalTimeout("a snapshot has replaced the log"))
 
     def report_removed(self, member_id: int) -> None:
-        """The others say that this member, `member_id`, was removed: perhaps at its own request."""
+        """Handle peers' report that this member was removed, which may mean that its own change
+        succeeded.
+        """
         change = self._change
         if change is not None and change.term and member_id not in change.proposed.members:
             self._settle(change, None)
 
     def expire(self, now: float) -> None:
-        """Answer if the time is up."""
+        """Fail the change if its deadline has passed."""
         change = self._change
         if change is not None and change.deadline <= now:
             self._give_up(change, NoLeader("no leader took the change of membership in time"))
@@ -110,7 +118,7 @@ class PendingChange:
             self._give_up(self._change, error)
 
     def forget(self, change: Change) -> None:
-        """The caller has stopped waiting for it."""
+        """Drop a change whose caller has stopped waiting."""
         if self._change is change:
             self._change = None
 

@@ -1,9 +1,9 @@
-"""Which changes of membership could cost the quorum: etcd's strict reconfiguration check. Pure.
+"""etcd's strict reconfiguration check, which refuses membership changes that risk the quorum. Pure.
 
-They look at who was ever started (a member that was added and never seen cannot vote) and at who is
-connected to the member that receives the request. Source: etcd, server/etcdserver (mayAddMember,
-mayRemoveMember, mayPromoteMember) and membership/cluster.go (IsReadyToAddVotingMember, ...). etcd
-wants members connected for five seconds; here it is enough that they are.
+The checks consider which members were ever started (one that was added and never seen cannot vote),
+and which are connected to the member that receives the request. etcd requires five seconds of
+connection; here being connected is enough. Source: etcd, server/etcdserver (mayAddMember,
+mayRemoveMember, mayPromoteMember) and membership/cluster.go (IsReadyToAddVotingMember, ...).
 """
 
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ from podling.controlplane.replica.members.membership import Member, Membership
 
 
 def check_add(membership: Membership, added: Member, me: int, connected: frozenset[int]) -> None:
-    """Before a member is added. Raises NotEnoughStarted or UnhealthyCluster."""
+    """Check that a member can be added safely. Raises NotEnoughStarted or UnhealthyCluster."""
     voters = [membership.members[number] for number in membership.voters]
     started = sum(each.started for each in voters)
     # A single member may always get a second one: that is how a lost cluster is built up again.
@@ -33,7 +33,7 @@ def check_add(membership: Membership, added: Member, me: int, connected: frozens
 
 
 def check_remove(membership: Membership, removed: int, me: int, connected: frozenset[int]) -> None:
-    """Before a member is removed. Raises NotEnoughStarted or UnhealthyCluster."""
+    """Check that a member can be removed safely. Raises NotEnoughStarted or UnhealthyCluster."""
     if removed not in membership.voters:
         return
     left = [membership.members[number] for number in membership.voters - {removed}]
@@ -52,7 +52,7 @@ def check_remove(membership: Membership, removed: int, me: int, connected: froze
 
 
 def check_promote(membership: Membership, promoted: int) -> None:
-    """Before a learner becomes a voter. Raises NotEnoughStarted."""
+    """Check that a learner can be promoted safely. Raises NotEnoughStarted."""
     voters = membership.voters - {promoted}
     started = 1 + sum(membership.members[number].started for number in voters)
     if started < majority(len(voters) + 1):

@@ -1,8 +1,8 @@
-"""Who the members are, as one replica knows it: what is applied, and what is in force already.
+"""One replica's view of the membership: the applied one, and the one already in force.
 
-A change of membership is in force from when it is in the log (Raft paper, section 6), before it is
-committed; until then it may be taken back. So a member that is in either list is reached and
-listened to, and no member is notified that it was removed before that is certain.
+A membership change is in force as soon as it is in the log (Raft paper, section 6), but may be
+rolled back until it is committed. So the replica talks to the members of both lists, and tells no
+member that it was removed until that is certain.
 """
 
 from collections.abc import Callable, Mapping
@@ -21,9 +21,9 @@ class Roster:
         self._member_id = member_id
         self._first = Membership(first)
         self.configuration = Configuration()
-        """As of the last entry applied; what a change of it is based on."""
+        """The configuration as of the last applied entry, on which the next change is based."""
         self.membership = self._first
-        """The same, with names and addresses."""
+        """The applied membership, with the members' names and addresses."""
         self._reached: Mapping[int, Member] = first
         self._subscribers: list[OnMembership] = []
 
@@ -40,7 +40,7 @@ class Roster:
         return me is not None and me.learner
 
     def subscribe(self, callback: OnMembership) -> Callable[[], None]:
-        """Returns the way to end it."""
+        """Subscribe to applied membership changes, and return the function that unsubscribes."""
         self._subscribers.append(callback)
 
         def unsubscribe() -> None:
@@ -50,14 +50,14 @@ class Roster:
         return unsubscribe
 
     def begin(self, configuration: Configuration) -> None:
-        """A start found this configuration committed."""
+        """Set the committed configuration that was found at startup."""
         self.configuration = configuration
         self.membership = self._membership_of(configuration)
 
     def applied(self, configuration: Configuration) -> None:
-        """A change was applied, or a leader's snapshot came with other members.
+        """Record the configuration of an applied change, or of a leader's snapshot.
 
-        One that is older than what is known comes when a start applies its log again.
+        One that is older than the known one is ignored; it comes up when a restart replays the log.
         """
         before, membership = self.membership, self._membership_of(configuration)
         if membership.version < before.version:
@@ -68,7 +68,7 @@ class Roster:
                 callback(membership)
 
     def reached(self, in_force: Configuration) -> Mapping[int, Member]:
-        """Whom to reach and to listen to, this replica among them."""
+        """Return the members to send to and accept calls from, including this replica."""
         members = dict(self.membership.members) | dict(self._membership_of(in_force).members)
         for number in in_force.members - members.keys():
             # An old voter of a joint configuration: it is in no list any more, and still votes.

@@ -1,1 +1,1 @@
-"""The way between members: streams over gRPC, who may call, versions, snapshots on their way."""
+"""The gRPC transport between members: streams, caller checks, versions and snapshot transfers."""

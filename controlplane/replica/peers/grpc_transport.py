@@ -1,7 +1,7 @@
-"""Messages between members over gRPC: one long-lived stream in each direction.
+"""Sends Raft messages between members over gRPC, on one long-lived stream in each direction.
 
-A unary call costs hundreds of microseconds in grpcio before any work, a message on an open stream a
-fraction of that; and whatever waits to be sent goes in one message.
+A unary call costs hundreds of microseconds in grpcio before any work is done, and a message on an
+open stream a fraction of that. Everything that is waiting to be sent goes in one batch.
 """
 
 import asyncio
@@ -42,12 +42,12 @@ from podling.controlplane.replica.transport import (
 log = logging.getLogger(__name__)
 
 STOP_GRACE = 0.2
-"""Seconds that peers have to see the end of their streams."""
+"""Seconds that peers are given to see the end of their streams when this member stops."""
 REACH_TIMEOUT = 5.0
 """Seconds within which a live peer begins to answer a query."""
 
 MAX_NEWCOMERS = 16
-"""Callers that are in no list known here, and are answered all the same."""
+"""Most callers that are served although they are in no membership known here yet."""
 SERVER_OPTIONS = (
     *CHANNEL_OPTIONS,
     ("grpc.so_reuseport", 0),
@@ -59,22 +59,22 @@ SERVER_OPTIONS = (
 
 @dataclass(frozen=True, slots=True)
 class GrpcTransportConfig:
-    """Who this member is, and where its peers are."""
+    """This member's IDs and certificates, and the addresses of its peers."""
 
     cluster_id: int
     member_id: int
     members: Mapping[int, Member]
-    """Until the replica says who they are (`set_members`); this one included."""
+    """The initial members, including this one, used until the replica calls `set_members`."""
     tls: PeerTls | None
-    """None: plain text, and callers are believed."""
+    """The TLS settings. If None, traffic is plain text and callers are not verified."""
     listen_urls: tuple[str, ...] = ()
-    """Where to listen, if not at this member's peer URLs."""
+    """The URLs to listen on (default: this member's peer URLs)."""
     wire_version: int = wire.VERSION
-    """The newest version of messages to speak; an older one is for tests of upgrades."""
+    """The newest wire version to use. Tests of upgrades set an older one."""
 
 
 class _Link(NamedTuple):
-    """The way to a peer, and the task that keeps it open."""
+    """The link to a peer, and the task that keeps it open."""
 
     link: PeerLink
     task: "asyncio.Task[None]"
@@ -102,9 +102,11 @@ class GrpcTransport:
         self._incoming: dict[int, list[Incoming]] = {}
         """Streams open from each peer, the newest last."""
         self._newcomers: dict[int, tuple[int, Member]] = {}
-        """Callers in no list known here, and the version of the list in which they say they are."""
+        """Callers in no membership known here, with the version of the membership that they
+        claim.
+        """
         self._sending: dict[int, asyncio.Task[None]] = {}
-        """The snapshot on its way to each peer, or the last one."""
+        """The task of the current or last snapshot transfer to each peer."""
         self._connected: frozenset[int] = frozenset()
         self._server: grpc.aio.Server | None = None
 
@@ -169,8 +171,10 @@ class GrpcTransport:
     async def query(
         self, peer: int, request: bytes, timeout: float, *, reach: float = REACH_TIMEOUT
     ) -> bytes:
-        """What the peer's `query_handler` says within `timeout` seconds, if it is reached within
-        `reach` of them. Raises QueryFailed."""
+        """Return the response of the peer's `query_handler`, or raise QueryFailed.
+
+        The peer must be reached within `reach` seconds, and must respond within `timeout` seconds.
+        """
         way = self._links.get(peer)
         if way is None:
             raise QueryFailed("there is no way to it")
@@ -215,7 +219,7 @@ class GrpcTransport:
             self._links[peer] = _Link(link, task)
 
     def _end_refused(self) -> None:
-        """End the streams of those who would not be admitted any more."""
+        """End the incoming streams of callers that would no longer be admitted."""
         for stream in [each for streams in self._incoming.values() for each in streams]:
             try:
                 self.caller_check.check(stream.caller)
@@ -272,7 +276,7 @@ class GrpcTransport:
 
 
 def _bind(server: grpc.aio.Server, way: PeerAddress) -> str | None:
-    """Why it cannot be listened on; None if it can."""
+    """Bind the server to an address. Return the reason if that fails, or else None."""
     try:
         addresses.check_free(way.address)
         if way.tls is None:

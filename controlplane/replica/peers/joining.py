@@ -1,7 +1,7 @@
-"""How a member that was added finds the cluster, and itself in it, before its first start.
+"""Lets a newly added member find its cluster, and its own member ID, before its first start.
 
-It knows the peer URLs of the others and its own. etcd asks over HTTP (GET /members on a peer URL);
-here it is a unary call of the peer protocol.
+The member knows only its own peer URLs and those of the others. etcd asks over HTTP (GET /members
+on a peer URL); here it is a unary call of the peer protocol.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ class Found(NamedTuple):
 
     cluster_id: int
     member_id: int
-    """Of the one that joins."""
+    """The ID of the joining member."""
     membership: Membership
 
 
@@ -48,10 +48,10 @@ async def find_cluster(
     *,
     timeout: float = 5.0,
 ) -> Found:
-    """Ask those at `peer_urls` for the cluster in which a member has `own_peer_urls`.
+    """Ask the members at `peer_urls` for the cluster that has a member with `own_peer_urls`.
 
-    Peers are known by their hosts, if `tls` is given (`PeerTls.by_host`). Raises CannotJoin when
-    no peer that has answered within `timeout` seconds knows of that member.
+    If `tls` is given, peers are verified by their hosts (`PeerTls.by_host`). Raises CannotJoin if
+    no peer that responds within `timeout` seconds knows of that member.
     """
     others = Member("", tuple(url for url in peer_urls if url not in set(own_peer_urls)))
     loop = asyncio.get_running_loop()
@@ -68,7 +68,7 @@ async def find_cluster(
 
 
 async def _request(url: str, tls: PeerTls | None) -> Found | str:
-    """What the member there knows, or why it did not say."""
+    """Return the cluster as the member at `url` knows it, or the reason why it did not respond."""
     try:
         async with open_channel(url, tls) as channel, asyncio.timeout(CALL_TIMEOUT):
             answer = await PeerStub(channel).Members(pb.MembersRequest())

@@ -1,4 +1,4 @@
-"""The way from this member to one peer: a stream that is opened again whenever it breaks."""
+"""The outgoing link from this member to one peer: a stream that is reopened whenever it breaks."""
 
 import asyncio
 import logging
@@ -32,14 +32,15 @@ log = logging.getLogger(__name__)
 MAX_QUEUED_MESSAGES = 4096
 MAX_QUEUED_BYTES = 32 * 1024 * 1024
 BATCH_BYTES = 2 * 1024 * 1024
-"""Entries in one batch, unless a single message has more."""
+"""Most entry bytes in one batch, unless a single message has more."""
 CONNECT_TIMEOUT = 2.0
-"""Seconds until an attempt is given up."""
+"""Seconds before a connection attempt times out."""
 FAILURES_BEFORE_WARNING = 7
-"""Attempts in a row, in about two seconds, after which a peer is complained about: before, it may
-be starting, or be stopped together with this one."""
+"""Consecutive failed attempts, about two seconds' worth, before a warning is logged. Until then,
+the peer may just be starting, or stopping together with this member.
+"""
 MAX_WARNINGS = 5
-"""About one peer until it is reached again."""
+"""Most warnings logged about one peer until it is reached again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,13 +49,13 @@ class LinkEvents:
 
     opened: Callable[[int], None]
     lost: Callable[[int], None]
-    """Messages were dropped, or the stream broke."""
+    """Called when messages were dropped or the stream broke."""
     removed: Callable[[int], None]
-    """The peer says that this member was removed."""
+    """Called when the peer reports that this member was removed."""
 
 
 class PeerLink:
-    """Sends to one peer, in order, many messages at a time."""
+    """Sends Raft messages to one peer, in order and in batches."""
 
     def __init__(
         self,
@@ -69,7 +70,7 @@ class PeerLink:
         self._caller_check = caller_check
         self._name = member.name or f"{peer:x}"
         self._urls = deque(member.peer_urls)
-        """The one in use first."""
+        """The peer's URLs, with the one in use first."""
         self._events = events
         self._backoff = Backoff(first=0.05, cap=1.0, rng=rng)
         self._queue: deque[Message] = deque()
@@ -80,15 +81,15 @@ class PeerLink:
         self._failures = 0
         self.open = False
         self.version = caller_check.wire_version
-        """Of the messages that are spoken while it is open."""
+        """The wire version agreed with the peer while the stream is open."""
 
     def is_for(self, member: Member) -> bool:
-        """Whether the way to this member would be the same."""
+        """Whether this link's peer name and URLs match `member`, so that it can be kept."""
         mine = self._member
         return (mine.name, mine.peer_urls) == (member.name, member.peer_urls)
 
     def send(self, message: Message) -> None:
-        """Queue a message, or drop it and say so."""
+        """Queue a message. If the queue is full, drop it and report the loss."""
         size = _size(message)
         full = len(self._queue) >= MAX_QUEUED_MESSAGES
         if full or (self._queue and self._queued_bytes + size > MAX_QUEUED_BYTES):
@@ -99,11 +100,11 @@ class PeerLink:
         self._wake.set()
 
     def reconnect_now(self) -> None:
-        """The peer is known to be there: do not wait to connect."""
+        """Skip the reconnect delay, because the peer is known to be up."""
         self._reconnect.set()
 
     async def run(self) -> None:
-        """Connect, send, connect again; for ever."""
+        """Connect and send messages, reconnecting after every failure, until cancelled."""
         while True:
             try:
                 reason = await self._session()
@@ -118,7 +119,7 @@ class PeerLink:
             await self._pause()
 
     async def send_snapshot(self, message: InstallSnapshot, file: SnapshotFile) -> bool:
-        """Stream a snapshot file on calls of its own; whether the peer has it."""
+        """Stream a snapshot file over separate calls, and return whether the peer received it."""
         try:
             if self.version < wire.READS_SNAPSHOTS:
                 raise SnapshotNotSent("it runs an older program, which cannot read it; upgrade it")
@@ -155,7 +156,7 @@ class PeerLink:
         return peer_address(self._urls[0], None).address if self._urls else ""
 
     async def _session(self) -> str:
-        """One stream, from its opening until it ends or breaks; returns why."""
+        """Run one stream until it ends or breaks, and return the reason."""
         async with self._channel() as channel, TaskSet(f"peer-{self._name}") as tasks:
             call = PeerStub(channel).Messages(metadata=self._caller_check.call_metadata(self._peer))
             async with asyncio.timeout(CONNECT_TIMEOUT):
@@ -217,7 +218,7 @@ class PeerLink:
         self._events.lost(self._peer)
 
     def _warn_once(self, reason: str) -> None:
-        """Say each reason once, not at every attempt."""
+        """Log each reason for failing to connect once, not at every attempt."""
         if reason not in self._warned and len(self._warned) < MAX_WARNINGS:
             self._warned.add(reason)
             log.warning("no way to %s at %s: %s", self._name, self._address, reason)
@@ -234,7 +235,7 @@ class PeerLink:
 async def _until_end(
     call: "grpc.aio.StreamStreamCall[pb.Batch, pb.Empty]",
 ) -> grpc.aio.AioRpcError | None:
-    """Wait until the stream ends or breaks; return why, if it broke."""
+    """Wait until the stream ends or breaks, and return the error if it broke."""
     try:
         while await call.read() is not grpc.aio.EOF:
             pass
@@ -244,7 +245,7 @@ async def _until_end(
 
 
 def _size(message: Message) -> int:
-    """Bytes of a message, roughly; only append messages are large."""
+    """Return the approximate size of a message in bytes. Only append messages are large."""
     if isinstance(message, AppendRequest):
         return 64 + size_of(message.entries)
     return 64
@@ -255,7 +256,7 @@ def _reports_removal(error: grpc.aio.AioRpcError) -> bool:
 
 
 def reason_of(error: BaseException) -> str:
-    """In a word, for people."""
+    """Return a short description of an error, for messages."""
     if isinstance(error, grpc.aio.AioRpcError):
         return f"{error.code().name}: {error.details()}"
     return str(error) or type(error).__name__

@@ -1,15 +1,15 @@
-"""Mutual TLS between members, and the check of who is calling.
+"""Mutual TLS between members, and the checks on who is calling.
 
-Every member has a certificate of the same authority, and shows it as caller and as called. What
-else must be true of it is a choice (`PeerTls.by_host`):
+Every member has a certificate from the same CA, and presents it both as client and as server.
+`PeerTls.by_host` chooses what else is verified:
 
-* by name (the launcher's way): the certificate has the member's name as common name, and the same
-  name among its DNS names. The caller checks the one it called by that name, whatever its address;
-  the called checks the caller's common name against the member that it says it is. The authority
-  may sign other certificates, too.
-* by host (etcd's way): the caller checks the one it called by the host of its peer URL, which must
-  be among the certificate's names and addresses; the called takes every caller that has a
-  certificate of the authority, or of those the ones with a common name that is allowed.
+* By name (as the launcher does): the certificate has the member's name as its common name and
+  among its DNS names. A client verifies the server by that name, whatever its address. The server
+  checks the client's common name against the member that it claims to be. The CA may sign other
+  certificates too.
+* By host (as etcd does): a client verifies the server by the host of its peer URL, which must be
+  among the certificate's names and addresses. The server accepts every client with a certificate
+  from the CA, or only those whose common name is allowed.
 """
 
 from collections.abc import Iterable, Mapping
@@ -55,16 +55,16 @@ Certificate = Mapping[str, Iterable[bytes]]
 
 @dataclass(frozen=True, slots=True)
 class PeerTls:
-    """PEM texts of one member, and what is demanded of its peers."""
+    """One member's certificates and key in PEM, and how it verifies its peers."""
 
     ca: bytes
-    """Signs the certificates of all members."""
+    """The CA certificate that signs the certificates of all members."""
     certificate: bytes
     key: bytes
     by_host: bool = False
-    """Peers are known by the hosts in their URLs instead of by their names."""
+    """Whether peers are verified by the hosts in their URLs instead of by their names."""
     allowed_names: frozenset[str] = frozenset()
-    """By host: the common names that callers may have; empty: any."""
+    """With `by_host`, the common names that callers may have; empty allows any."""
 
     def __repr__(self) -> str:
         return "PeerTls(...)"
@@ -79,7 +79,7 @@ class PeerTls:
         by_host: bool = False,
         allowed_names: Iterable[str] = (),
     ) -> "PeerTls":
-        """Raises OSError."""
+        """Read the CA, certificate and key from files. Raises OSError."""
         texts = ca.read_bytes(), certificate.read_bytes(), key.read_bytes()
         return cls(*texts, by_host, frozenset(allowed_names))
 
@@ -97,19 +97,19 @@ class PeerTls:
 
 
 class PeerAddress(NamedTuple):
-    """Where a peer URL leads."""
+    """The address and TLS settings with which to reach a peer URL."""
 
     address: str
-    """`host:port`"""
+    """The peer's `host:port`."""
     tls: PeerTls | None
-    """None: in the clear."""
+    """The TLS settings; None for plain text."""
 
 
 def peer_address(url: str, tls: PeerTls | None) -> PeerAddress:
-    """The way that a peer URL describes, to a member with these certificates.
+    """Return the address and TLS settings for a peer URL, given this member's certificates.
 
-    By host, it is for the URL to say whether there is TLS, so that a cluster can go over to it
-    member by member; by name all ways are alike.
+    With `by_host`, the URL's scheme decides whether TLS is used, so that a cluster can migrate to
+    TLS one member at a time. Otherwise all URLs use it.
     """
     parts = urlsplit(url)
     plain = tls is None or (tls.by_host and parts.scheme == "http")
@@ -117,7 +117,7 @@ def peer_address(url: str, tls: PeerTls | None) -> PeerAddress:
 
 
 def open_channel(url: str, tls: PeerTls | None, name: str = "") -> grpc.aio.Channel:
-    """A channel to a peer; its certificate is checked against `name`, or the host it is called by.
+    """Return a channel to a peer, whose certificate is checked against `name` or the URL's host.
 
     Nothing connects before the first call.
     """
@@ -130,21 +130,21 @@ def open_channel(url: str, tls: PeerTls | None, name: str = "") -> grpc.aio.Chan
 
 
 class Caller(NamedTuple):
-    """A peer that may call."""
+    """An admitted peer, and the versions that it announced."""
 
     member_id: int
     command_version: int
-    """The newest version of commands that it understands."""
+    """The newest command version that the peer understands."""
     wire_version: int
-    """The newest version of messages that it speaks."""
+    """The newest wire version that the peer supports."""
     membership_version: int
-    """Of the newest list of members that it knows."""
+    """The version of the newest membership that the peer knows."""
     member: Member
-    """As it says of itself."""
+    """The peer's name and URLs, as it reports them."""
 
 
 class CallRefused(Exception):
-    """A call that is not from a member of this cluster to this member; the text says why."""
+    """A call was refused because it is not from a member of this cluster to this member."""
 
 
 class CallerRemoved(CallRefused):
@@ -158,18 +158,18 @@ class CallerCheck:
     cluster_id: int
     member_id: int
     tls: PeerTls | None
-    """None: callers are believed."""
+    """The TLS settings. If None, callers are not verified."""
     members: Mapping[int, Member] = field(default_factory=dict)
     removed: frozenset[int] = frozenset()
     version: int = 0
-    """Of `members` (see `Membership`)."""
+    """The membership version of `members` (see `Membership`)."""
     command_version: int = 1
-    """How this member identifies itself to peers."""
+    """The newest command version that this member understands, which it announces to peers."""
     wire_version: int = wire.VERSION
-    """The newest version of messages that this member speaks."""
+    """The newest wire version that this member supports."""
 
     def call_metadata(self, to: int) -> Metadata:
-        """What this member says of itself when it calls `to`."""
+        """Return the gRPC metadata with which this member identifies itself when it calls `to`."""
         first: Metadata = (
             (CLUSTER_KEY, f"{self.cluster_id:x}"),
             (FROM_KEY, f"{self.member_id:x}"),
@@ -188,23 +188,25 @@ class CallerCheck:
         )
 
     def answer_metadata(self) -> Metadata:
-        """What this member says of itself when it is called."""
+        """Return the gRPC metadata with which this member announces its wire version to a
+        caller.
+        """
         return ((WIRE_KEY, f"{self.wire_version:x}"),) if self.wire_version > 1 else ()
 
     def common_version(self, metadata: Iterable[tuple[str, Any]] | None) -> int:
-        """The version to speak with a peer that says this of itself."""
+        """Return the wire version to use with a peer that sent this metadata."""
         theirs = _hex(dict(metadata or ()).get(WIRE_KEY)) or 1
         return min(self.wire_version, theirs)
 
     def admit(self, metadata: Iterable[tuple[str, Any]] | None, auth: Certificate) -> Caller:
-        """Who is calling; raises CallRefused."""
+        """Identify and verify a caller by its metadata and certificate. Raises CallRefused."""
         caller = self._caller(dict(metadata or ()))
         self.check(caller)
         self._check_certificate(caller.member_id, auth)
         return caller
 
     def check(self, caller: Caller) -> None:
-        """Whether it is a member, or may be one by a newer list; raises CallRefused."""
+        """Raise CallRefused unless the caller is a member, or may be one in a newer membership."""
         number = caller.member_id
         if number in self.removed:
             raise CallerRemoved(f"member {number:x} was removed from the cluster")

@@ -1,4 +1,4 @@
-"""The called side of the peer protocol: checks who calls, then hands on what comes."""
+"""The server side of the peer protocol, which checks each caller and passes its messages on."""
 
 import asyncio
 import logging
@@ -42,7 +42,7 @@ class Incoming:
     end: "asyncio.Future[CallRefused | None]" = field(
         default_factory=lambda: asyncio.get_running_loop().create_future()
     )
-    """Set when it is to end, to the reason if the peer is no member any more."""
+    """Set when the stream should end, with the reason if the peer is no longer a member."""
 
     def end_with(self, reason: CallRefused | None) -> None:
         if not self.end.done():
@@ -50,18 +50,18 @@ class Incoming:
 
 
 class Callee(Protocol):
-    """What the service belongs to."""
+    """The transport that owns the peer service."""
 
     @property
     def caller_check(self) -> CallerCheck: ...
 
     @property
     def receiver(self) -> Receiver | None:
-        """None: this member is stopping."""
+        """The receiver of incoming messages; None while this member is stopping."""
 
     @property
     def query_handler(self) -> QueryHandler | None:
-        """None: no handler is set."""
+        """The handler of peers' queries; None if none is set."""
 
     def stream_began(self, stream: Incoming) -> None: ...
 
@@ -160,9 +160,9 @@ class PeerService(peer_pb2_grpc.PeerServicer):
             log.warning("%s", line)
 
     async def _read_until_end(self, batches: AsyncIterator[pb.Batch], stream: Incoming) -> None:
-        """Hand on what comes, until the stream ends or is to end.
+        """Pass incoming messages to the receiver until the stream ends or is told to end.
 
-        Raises UnknownMessage, and CallRefused if the peer is no member any more.
+        Raises UnknownMessage, and CallRefused if the peer is no longer a member.
         """
         async with TaskSet(f"from-{stream.caller.member_id:x}") as tasks:
             reader = tasks.spawn(self._read(batches, stream.caller.member_id), name="read")
@@ -193,7 +193,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
             receiver.received(messages)
 
     def _require_receiver(self) -> Receiver:
-        """Raises SnapshotRefused while stopping."""
+        """Return the receiver, or raise SnapshotRefused if this member is stopping."""
         receiver = self._owner.receiver
         if receiver is None:
             raise SnapshotRefused("this member is stopping")

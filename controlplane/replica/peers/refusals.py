@@ -3,29 +3,29 @@
 from dataclasses import dataclass
 
 INTERVAL = 60.0
-"""Seconds between two lines about the same."""
+"""Seconds between log lines about the same caller and reason."""
 MAX_CALLERS = 100
-"""Of whom is remembered that they were spoken of; strangers cannot make it more."""
+"""Most callers remembered, so that strangers cannot make the table grow without limit."""
 
 
 @dataclass(slots=True)
 class _Logged:
     at: float
     suppressed: int = 0
-    """Refusals since then."""
+    """Number of refusals since the last log line."""
 
 
 class Refusals:
-    """Says which refusals are to be logged of: the first of a kind, and one in each `INTERVAL`."""
+    """Decides which refusals to log: the first for a caller and reason, then one per `INTERVAL`."""
 
     def __init__(self) -> None:
         self._logged: dict[tuple[str, str], _Logged] = {}
-        """By caller and reason, the longest logged first."""
+        """The last log line for each (caller, reason), oldest first."""
 
     def line(self, peer: str, reason: str, now: float) -> str | None:
-        """What to say of a refusal; None: nothing now.
+        """Return the log line for a refusal, or None if it is suppressed.
 
-        `peer` is as gRPC has it, `ipv4:HOST:PORT`; each attempt may come from another port.
+        `peer` is in gRPC's format, `ipv4:HOST:PORT`. Each attempt may come from another port.
         """
         kind = (peer.rpartition(":")[0], reason)
         logged = self._logged.get(kind)

@@ -1,4 +1,4 @@
-"""Streams a snapshot file to one peer; a stream that breaks is gone on with, not begun again."""
+"""Streams a snapshot file to one peer. A broken stream is resumed, not restarted."""
 
 import asyncio
 import logging
@@ -17,26 +17,27 @@ from podling.controlplane.replica.transport import SnapshotFile
 log = logging.getLogger(__name__)
 
 PROGRESS_TIMEOUT = 20.0
-"""Seconds that a piece of a file may take, or the answer behind the last one."""
+"""Seconds allowed for sending one chunk of the file, and for the response after the last one."""
 PAUSE = 0.5
-"""Seconds until a stream that broke is gone on with."""
+"""Seconds to wait before resuming a broken stream."""
 MAX_BREAKS = 5
-"""Streams in a row that broke without having brought anything: then it is given up, and the core
-asks for it again when the peer is heard from."""
+"""Consecutive streams that may break without progress before the transfer is abandoned. The core
+starts a new one when it next hears from the peer.
+"""
 _FINAL = (
     grpc.StatusCode.FAILED_PRECONDITION,
     grpc.StatusCode.PERMISSION_DENIED,
     grpc.StatusCode.UNIMPLEMENTED,
 )
-"""What the peer says when it does not want the file, in contrast to ways that break."""
+"""The status codes with which a peer refuses the file, as opposed to a broken connection."""
 
 
 class SnapshotNotSent(Exception):
-    """The peer has not got the file; the text says why."""
+    """The peer did not receive the snapshot file. The message says why."""
 
 
 class _Ended(Exception):
-    """A call has ended before its time."""
+    """A gRPC call of the transfer ended early."""
 
     def __init__(self, code: grpc.StatusCode, details: str | None) -> None:
         super().__init__(f"{code.name}: {details}")
@@ -44,7 +45,7 @@ class _Ended(Exception):
 
 
 class SnapshotSender:
-    """One file on its way to one peer."""
+    """The transfer of one snapshot file to one peer."""
 
     def __init__(
         self,
@@ -58,10 +59,10 @@ class SnapshotSender:
         self._message = message
         self._file = file
         self._offset = 0
-        """Where the stream under way began."""
+        """The file offset at which the current stream began."""
 
     async def send(self) -> None:
-        """Return when the peer has it on its disk; raises SnapshotNotSent."""
+        """Send the file, and return once it is on the peer's disk. Raises SnapshotNotSent."""
         breaks, furthest = 0, 0
         while True:
             try:
@@ -84,7 +85,9 @@ class SnapshotSender:
             await asyncio.sleep(PAUSE)
 
     async def _stream(self, peer: PeerStub) -> None:
-        """Raises OSError, TimeoutError or _Ended."""
+        """Stream the part of the file that the peer lacks. Raises OSError, TimeoutError or
+        _Ended.
+        """
         message = wire.encode(self._message)
         size = await self._file.size()
         try:

@@ -1,8 +1,8 @@
-"""Messages of the core as protobuf, and back. Pure.
+"""Converts Raft messages to protobuf and back. Pure.
 
-Members of two versions talk in the older one: each announces the newest that it speaks when a
-stream is opened. What the peer's version does not know is not sent, and what is not known here is
-passed over and said, so that nothing that a newer member says ends a stream or this member.
+Each member announces its newest wire version when a stream is opened, and the two use the older
+one. Messages that the peer's version lacks are not sent. Unknown incoming messages are skipped and
+reported, so that nothing a newer member sends can end a stream or stop this member.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -18,26 +18,29 @@ from podling.controlplane.replica.members.membership import UnknownMembership
 from podling.controlplane.wal import encoding
 
 VERSION = 2
-"""The newest that this program speaks; it speaks all before, too."""
+"""The newest wire version that this release supports. It supports all earlier ones too."""
 CHANGES_MEMBERS = 2
-"""The version that brought changes of membership."""
+"""The wire version that introduced membership changes."""
 READS_SNAPSHOTS = 2
-"""The oldest version whose programs can read the snapshot files of this one: their format changed
-with it. Who is older gets entries as long as the log has them, and the rest when it is upgraded."""
+"""The oldest wire version whose releases can read this release's snapshot files. An older peer gets
+entries as long as the log has them, and the rest once it is upgraded.
+"""
 
 
 class UnknownMessage(ValueError):
-    """A message that this program does not know, or cannot read."""
+    """A message that this release does not know or cannot decode."""
 
 
 def encode_batch(messages: Iterable[raft.Message], version: int = VERSION) -> pb.Batch:
-    """For a peer with which `version` is spoken; without the messages that it does not know."""
+    """Encode messages for a peer at wire `version`, leaving out those that the version lacks."""
     known = (each for each in messages if _SINCE.get(type(each), 1) <= version)
     return pb.Batch(version=version, messages=map(encode, known))
 
 
 def decode_batch(batch: pb.Batch) -> tuple[list[raft.Message], list[UnknownMessage]]:
-    """The messages, and why others were passed over. Raises UnknownMessage for a newer version."""
+    """Return a batch's messages, and the errors of skipped ones. A newer version raises
+    UnknownMessage.
+    """
     if not 1 <= batch.version <= VERSION:
         raise UnknownMessage(
             f"messages of version {batch.version}, this program knows {VERSION}; upgrade one side"
@@ -71,7 +74,9 @@ def decode(message: pb.Message) -> raft.Message:
 
 
 def _entries(data: bytes) -> tuple[raft.Entry, ...]:
-    """Those of an append message, if all can be read: what is in the log must not stop a member."""
+    """Decode and validate an append message's entries, so that nothing unreadable enters the
+    log.
+    """
     entries = tuple(encoding.decode_entries(data))
     for entry in entries:
         if entry.kind is raft.EntryKind.CONFIGURATION:
@@ -106,13 +111,13 @@ def _append_request(message: raft.AppendRequest) -> pb.AppendRequest:
 
 
 def _refusal(reason: int) -> raft.Refusal:
-    """One of a newer program is taken for the one that is worth another try."""
+    """Decode a refusal reason. An unknown one from a newer release is treated as retryable."""
     known = reason in raft.Refusal.__members__.values()
     return raft.Refusal(reason) if known else raft.Refusal.NOT_NOW
 
 
 _SINCE: Mapping[type[raft.Message], int] = {raft.ProposeConfiguration: CHANGES_MEMBERS}
-"""The version that brought each message, unless it was there from the beginning."""
+"""The wire version that introduced each message, for those added after version 1."""
 _ENCODERS: Mapping[type[raft.Message], tuple[str, Callable[[Any], Any]]] = {
     raft.VoteRequest: (
         "vote_request",

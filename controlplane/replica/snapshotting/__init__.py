@@ -1,1 +1,1 @@
-"""Snapshots of one replica: when one is due, how it is made, how one is received."""
+"""Decides when a replica takes a snapshot, and takes, sends and receives snapshots."""

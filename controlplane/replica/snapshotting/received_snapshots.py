@@ -1,12 +1,12 @@
-"""Snapshots that leaders stream to this replica.
+"""Receives the snapshots that leaders stream to this replica.
 
-What came of a stream that broke is kept, and the next one goes on from there, if it is of the same
-file: the same entry, term and size. That the parts fit together is seen at the end, when the whole
-file is checked. Nothing is kept over a restart: what was not synced may be gone from the middle of
-a file, and the start removes it.
+The data of a broken stream is kept, and the next stream resumes from there if it is for the same
+file: the same index, term and size. The whole file is verified at the end, which shows that the
+parts fit together. Nothing is kept across a restart, because unsynced data may be missing from the
+middle of a file; startup removes it.
 
-What has come is loaded by the worker too: a large state takes seconds, in which this replica goes
-on voting and query_handler.
+The worker also loads the received state. A large state takes seconds, during which this replica
+keeps voting and responding.
 """
 
 import asyncio
@@ -33,11 +33,11 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class _Partial:
-    """A file of which not all has come yet."""
+    """A snapshot file that has been received only in part."""
 
     snapshot: SnapshotMeta
     size: int
-    """Of the whole file; 0 if the sender has not said it, and then no other stream goes on."""
+    """The size of the whole file; 0 if the sender did not announce it, which rules out resuming."""
     part: SnapshotPart
 
     def is_of(self, snapshot: SnapshotMeta, size: int) -> bool:
@@ -45,7 +45,7 @@ class _Partial:
 
 
 class ReceivedSnapshots:
-    """At most one at a time; the newest stream counts."""
+    """Receives one snapshot at a time. A newer stream supersedes an older one."""
 
     def __init__(self, data_dir: DataDir, worker: Worker, state_machine: StateMachine) -> None:
         self._data_dir = data_dir
@@ -55,17 +55,21 @@ class ReceivedSnapshots:
         self._loop = asyncio.get_running_loop()
         self._partial: _Partial | None = None
         self._stream = 0
-        """Counts the streams: what comes on an earlier one is not listened to."""
+        """The number of the newest stream. Data from an earlier one is refused."""
 
     async def kept(self, snapshot: SnapshotMeta, size: int) -> int:
-        """How many bytes of this file are here; a transfer in progress is aborted."""
+        """Return how many bytes of this file have already been received. Aborts any transfer in
+        progress.
+        """
         self._stream += 1
         return await self._kept_of(self._partial, snapshot, size)
 
     async def receive(
         self, snapshot: SnapshotMeta, offset: int, size: int, chunks: AsyncIterator[bytes]
     ) -> None:
-        """Take a file from `offset` on; return when it is complete. Raises SnapshotRefused."""
+        """Receive a snapshot file from `offset` on, and return when it is complete. Raises
+        SnapshotRefused.
+        """
         self._stream += 1
         stream = self._stream
         partial = await self._begin(snapshot, offset, size)
@@ -97,7 +101,7 @@ class ReceivedSnapshots:
         return self._load(snapshot_file.path_of(self._data_dir.snapshots_path, snapshot))
 
     def drop_loaded(self) -> None:
-        """The core had no use for it."""
+        """Discard the loaded state, because the core did not install the snapshot."""
         self._loaded = None
 
     async def forget(self) -> None:
@@ -127,10 +131,11 @@ class ReceivedSnapshots:
         return self._partial
 
     def _finish(self, part: SnapshotPart) -> Any:
-        """Job: build the state, which is not shared yet.
+        """Job: verify the file, load its state, which is not shared yet, and give the file its
+        final name.
 
-        A file that is whole but means nothing to the state machine gets no name: the next start
-        would choose it, and fail.
+        An intact file that the state machine cannot load is not renamed, or the next start would
+        choose it and fail.
         """
         part.seal(self._data_dir.identity.cluster_id)
         state = self._load(part.path)

@@ -1,7 +1,7 @@
-"""Snapshots of one replica: how to make one, how to send one. `received_snapshots` takes one.
+"""Saves and sends a replica's snapshots. `received_snapshots` receives them.
 
-Files are written and read by a worker of their own, so that the log's syncs do not wait for them;
-the state machine's state is drawn from a piece at a time, and the event loop runs in between.
+Files are written and read by a separate worker, so that the log's syncs do not wait for them. The
+state machine's state is read one chunk at a time, and the event loop runs in between.
 """
 
 import asyncio
@@ -42,16 +42,16 @@ class StoredSnapshot:
 
 
 class Saved(NamedTuple):
-    """What is known of a snapshot when it has been saved."""
+    """The result of saving a snapshot."""
 
     size: int
-    """Bytes of its file."""
+    """The size of the snapshot file in bytes."""
     older: int
-    """The entry up to which older snapshots reach: where the log must still begin."""
+    """The index of the older snapshot that is kept. The log on disk must still reach back to it."""
 
 
 class Snapshots:
-    """The snapshot files in one data directory, and who is at work on them."""
+    """Saves, removes and opens the snapshot files of one data directory."""
 
     def __init__(self, data_dir: DataDir, worker: Worker) -> None:
         self._data_dir = data_dir
@@ -61,9 +61,9 @@ class Snapshots:
         """Whether a call of `save` is in progress."""
 
     async def save(self, snapshot: SnapshotMeta, state_machine: StateMachine) -> Saved:
-        """Write the state as of now, and remove old files. Raises OSError.
+        """Write a snapshot of the current state, and remove old files. Raises OSError.
 
-        Its own file may be among them, if a leader has sent two newer ones meanwhile.
+        The new file may itself be removed, if a leader has sent two newer ones meanwhile.
         """
         cluster_id = self._data_dir.identity.cluster_id
         pieces = snapshot_file.encode(cluster_id, snapshot, _begun(state_machine.snapshot()))
@@ -79,15 +79,15 @@ class Snapshots:
         return Saved(part.size, await self.remove_old())
 
     async def remove_old(self) -> int:
-        """Keep the newest two; return the entry up to which the older one reaches."""
+        """Remove all but the newest two snapshots, and return the older one's index."""
         return await self._run(self._data_dir.remove_old_snapshots)
 
     def file(self, snapshot: SnapshotMeta) -> "StoredSnapshot":
-        """The snapshot's file, to be sent."""
+        """Return a snapshot's file, for sending to a peer."""
         return StoredSnapshot(self._data_dir.disk, self._worker, self.path(snapshot))
 
     def size(self, snapshot: SnapshotMeta) -> int:
-        """Bytes of its file; 0 for the beginning, which has none."""
+        """Return the size of a snapshot's file in bytes; 0 for index 0, which has no state."""
         return self._data_dir.disk.size(self.path(snapshot)) if snapshot.index else 0
 
     def path(self, snapshot: SnapshotMeta) -> Path:
@@ -101,7 +101,9 @@ class Snapshots:
 
 
 def _begun(state: Iterator[bytes]) -> Iterator[bytes]:
-    """The same pieces, the first of them drawn now: a generator does nothing before that."""
+    """Return the same chunks, but fetch the first one now, since a generator does nothing before
+    that.
+    """
     first = list(islice(state, 1))
     return chain(first, state)
 

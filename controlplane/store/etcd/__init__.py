@@ -1,2 +1,5 @@
-"""The store's frontend for etcd's clients: etcd's services as plain objects (`rpc_*`) that know no
-gRPC library, the adapter and the listener that bind them to one, and HTTP for probes."""
+"""The store's frontend for etcd clients.
+
+It has etcd's services as plain objects (`rpc_*`) that use no gRPC library, the adapter and the
+listener that bind them to one, and the HTTP endpoints for probes.
+"""

@@ -1,4 +1,4 @@
-"""What is refused whatever the handler would say (etcd: api/v3rpc/interceptor.go)."""
+"""Refuses calls before they reach their handler (etcd: api/v3rpc/interceptor.go)."""
 
 from collections.abc import AsyncIterator
 from contextlib import aclosing
@@ -11,17 +11,19 @@ from podling.controlplane.store.etcd.caller import Caller
 from podling.controlplane.store.etcd.methods import Handler, Method
 
 MAX_CALLS = 10_000
-"""Calls with one answer that may be under way."""
+"""Most unary calls that may be in progress."""
 
 MAX_STREAMS = 10_000
-"""Streams that may be open."""
+"""Most streams that may be open."""
 
 #: The only stream that a learner serves.
 _SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 
 
 class Admission:
-    """Bounds the calls of one listener, and refuses what this member cannot serve now."""
+    """Limits the concurrent calls of one listener, and refuses those that this member cannot serve
+    now.
+    """
 
     def __init__(
         self,
@@ -37,7 +39,9 @@ class Admission:
         self._streams = 0
 
     def admitted(self, method: Method) -> Method:
-        """The method, whose handler raises NoLeader, NotForLearners and TooManyRequests too."""
+        """Return the method with a handler that may also raise NoLeader, NotForLearners or
+        TooManyRequests.
+        """
         wrap = self._stream if method.streams_out else self._call
         return method._replace(handler=wrap(method))
 
@@ -83,7 +87,7 @@ class Admission:
 
 
 def _is_for_learners(request: object) -> bool:
-    """A learner serves its status and serializable reads, nothing more."""
+    """Whether a learner may serve the request: only status requests and serializable reads."""
     if isinstance(request, rpc_pb2.RangeRequest):
         return request.serializable
     return isinstance(request, rpc_pb2.StatusRequest)

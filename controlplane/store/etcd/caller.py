@@ -1,16 +1,20 @@
-"""Who calls a method, as far as the transport knows. Free of the gRPC library."""
+"""The caller of a gRPC method, as far as the transport knows it. Independent of the gRPC
+library.
+"""
 
 from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """What came with a call beside its message."""
+    """The credentials and options that came with a call besides its message."""
 
     token: str = field(default="", repr=False)
-    """What Auth.Authenticate gave out (metadata `token` or `authorization`); empty without one."""
+    """The token from Auth.Authenticate (metadata `token` or `authorization`); empty if there is
+    none.
+    """
     certificate_name: str = ""
-    """Common name of the client's certificate, which the transport has checked; empty without."""
+    """The common name of the client's verified certificate; empty if there is none."""
     requires_leader: bool = False
     """Whether to refuse rather than serve without a leader (metadata `hasleader`)."""
 

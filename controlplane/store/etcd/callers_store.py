@@ -1,4 +1,4 @@
-"""The store as one caller may use it."""
+"""Accesses the store with the identity and permissions of one gRPC caller."""
 
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.auth_requests import Identity
@@ -9,26 +9,30 @@ from podling.controlplane.store.watch_streams import WatchStream
 
 
 async def identity_of(store: Store, caller: Caller) -> Identity | None:
-    """Who the caller is, to be given to the store as `user`. Raises InvalidAuthToken."""
+    """Return the caller's identity, to pass to the store as `user`. Raises InvalidAuthToken."""
     if not caller.token and not store.auth.enabled:
         return None
     return await store.auth.identify(caller.token, caller.certificate_name)
 
 
 async def check_admin(store: Store, caller: Caller) -> None:
-    """Raises UserEmpty, UserNotFound, PermissionDenied and InvalidAuthToken."""
+    """Require an administrator. Raises UserEmpty, UserNotFound, PermissionDenied or
+    InvalidAuthToken.
+    """
     store.auth.check_admin(await identity_of(store, caller))
 
 
 async def check_authenticated(store: Store, caller: Caller) -> None:
-    """Raises UserEmpty and InvalidAuthToken."""
+    """Require an authenticated caller. Raises UserEmpty or InvalidAuthToken."""
     store.auth.check_authenticated(await identity_of(store, caller))
 
 
 async def create_watch(
     store: Store, caller: Caller, stream: WatchStream, request: rq.WatchCreateRequest
 ) -> rq.WatchResponse:
-    """Begin a watch, or have the stream answer why the caller may not."""
+    """Start a watch for the caller, or have the stream respond with the reason why it is
+    refused.
+    """
     try:
         user = await identity_of(store, caller)
     except StoreError as error:
@@ -37,9 +41,9 @@ async def create_watch(
 
 
 class CallersStore:
-    """For what takes several requests, perhaps long after one another.
+    """The store as seen by one caller, for operations that make several requests over a long time.
 
-    The caller's identity is established again for each, since users may change meanwhile.
+    The caller is identified again for each request, since users may change meanwhile.
     """
 
     def __init__(self, store: Store, caller: Caller) -> None:

@@ -26,7 +26,7 @@ def methods(
     *,
     leader_timeout: float,
 ) -> Mapping[str, Method]:
-    """Every method, by path.
+    """Return every served method, by path.
 
     Watches that require a leader end after `leader_timeout` seconds without one.
     """

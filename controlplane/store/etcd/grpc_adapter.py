@@ -1,6 +1,6 @@
-"""Binds handlers to the gRPC library: who calls, what is refused, messages to bytes and back.
+"""Binds the etcd handlers to the gRPC library: callers, status codes and message serialization.
 
-With `grpc_listener` the only file of the store that knows the library.
+This and `grpc_listener` are the only files of the store that use the library.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -31,7 +31,7 @@ class GrpcAdapter(grpc.GenericRpcHandler):
     def __init__(
         self, methods: Mapping[str, Method], calls: ClientCalls, *, certificates: bool
     ) -> None:
-        """`certificates`: callers have shown one, and it says who they are."""
+        """`certificates` says that callers present a client certificate that identifies them."""
         caller = _certified_caller if certificates else _caller
         self._bound = {path: _bind(method, calls, caller) for path, method in methods.items()}
         self._services = {_service_of(path) for path in methods}
@@ -45,7 +45,7 @@ class GrpcAdapter(grpc.GenericRpcHandler):
 
 
 def _bind(method: Method, calls: ClientCalls, caller_of: CallerOf) -> Bound:
-    """The library calls stream methods that are coroutines too: they write what they answer."""
+    """Wrap a method as a gRPC handler. Streaming ones are coroutines that write their responses."""
     make: Any = {
         (False, False): grpc.unary_unary_rpc_method_handler,
         (False, True): grpc.unary_stream_rpc_method_handler,

@@ -1,7 +1,7 @@
 """Serves etcd's gRPC API to clients on one address.
 
-The address is taken at once, so that the operator learns of a wrong one. Clients are
-served when the member has caught up with the cluster: who comes before waits for that, as at etcd.
+The address is bound immediately, so that the operator learns of a wrong one. As in etcd, clients
+that connect before the member has caught up with the cluster wait until it has.
 """
 
 import logging
@@ -30,29 +30,32 @@ UNIX = "unix:"
 log = logging.getLogger(__name__)
 
 MESSAGE_OVERHEAD = 512 * 1024
-"""What a message may be larger than the request in it, as in etcd."""
+"""Bytes by which a gRPC message may be larger than the request in it, as in etcd."""
 
 
 @dataclass(frozen=True, slots=True)
 class ListenerConfig:
-    """How clients reach this member."""
+    """The address, TLS settings and limits of a listener for clients."""
 
     address: str
-    """`host:port`; port 0 lets the system choose (see `GrpcListener.port`). Or `unix:path`, as gRPC
-    has it: a socket for this process's user alone."""
+    """The `host:port` to listen on, where port 0 picks a free one (see `GrpcListener.port`); or
+    `unix:path` for a socket that only this process's user can use.
+    """
     cluster_id: int
     member_id: int
     tls: ServerCertificate | None = None
-    """None serves in the clear, to any client that can reach the address."""
+    """The TLS settings. If None, any client that can reach the address is served in plain text."""
     max_request_bytes: int = 1536 * 1024
     leader_timeout: float = 3.0
     """Seconds without a leader after which watches that require one end."""
     stop_grace: float = 1.0
-    """Seconds that calls under way have when the listener stops."""
+    """Seconds that calls in progress may take to finish when the listener stops."""
 
 
 class GrpcListener:
-    """A component; to be started after the store, on the loop that serves it."""
+    """The component that serves etcd's gRPC API. Start it after the store, on the same event
+    loop.
+    """
 
     name = "etcd-listener"
 
@@ -70,7 +73,7 @@ class GrpcListener:
         """The port it listens on, once started."""
 
     async def start(self) -> None:
-        """Raises OSError if the address cannot be bound."""
+        """Start listening. Raises OSError if the address cannot be bound."""
         config, store = self._config, self._store
         writer = ResponseWriter(config.cluster_id, config.member_id, lambda: store.members.term)
         server = grpc.aio.server(options=_options(config))
@@ -95,7 +98,9 @@ class GrpcListener:
         await self._health.set("", health_pb2.HealthCheckResponse.SERVING)
 
     async def stop(self) -> None:
-        """Unready first; then watches end, and other calls under way have a moment to."""
+        """Report not serving, end the watches, and give other calls in progress a moment to
+        finish.
+        """
         if self._server is None:
             return
         await self._tasks.close()
@@ -140,11 +145,13 @@ def _add_port(server: grpc.aio.Server, config: ListenerConfig) -> int:
 
 
 def _credentials(tls: ServerCertificate) -> grpc.ServerCredentials:
-    """Of files that are read again when they change."""
+    """Return server credentials that reload the certificate files when they change."""
     files = CertificateFiles(tls)
 
     def renewed() -> Any:
-        """None leaves it at the last; the library's types do not know that."""
+        """Return new certificates, or None to keep the current ones, which the library's types
+        omit.
+        """
         return _certificates(tls) if files.renewed() else None
 
     return grpc.dynamic_ssl_server_credentials(

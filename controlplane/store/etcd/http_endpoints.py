@@ -1,14 +1,14 @@
-"""What operators and probes ask a member over HTTP (etcd: server/etcdserver/api/etcdhttp).
+"""A member's HTTP endpoints for operators and probes (etcd: server/etcdserver/api/etcdhttp).
 
     GET /health     {"health": "true"}, or 503 and the reason; ?exclude=ALARM ?serializable=true
     GET /livez      ok, or 503 and which check failed; ?verbose ?exclude=CHECK; /livez/CHECK
-    GET /readyz     as /livez, with the checks that need the cluster
-    GET /metrics    what this process counts, for Prometheus
-    GET /version    what it serves
+    GET /readyz     like /livez, with the checks that need the cluster
+    GET /metrics    this process's Prometheus metrics
+    GET /version    the etcd version that it serves
 
-etcd answers these on its client addresses too. Here those belong to the gRPC library, which serves
-nothing else, so they have addresses of their own (etcd has the flag --listen-metrics-urls for that,
-which is where kubeadm looks for them).
+etcd also serves these on its client addresses. Here those belong to the gRPC library, which serves
+nothing else, so the endpoints have addresses of their own (etcd's flag for that is
+--listen-metrics-urls, which is where kubeadm looks for them).
 """
 
 import logging
@@ -33,24 +33,24 @@ Check = Callable[[], Awaitable[None]]
 
 
 class CheckFailed(Exception):
-    """Something is not as it should be; says what."""
+    """A health check failed. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
 class HttpConfig:
-    """Where to listen."""
+    """The address and TLS settings of the HTTP endpoints."""
 
     address: str
-    """`host:port`; port 0 lets the system choose (see `HttpEndpoints.port`)."""
+    """The `host:port` to listen on; port 0 picks a free one (see `HttpEndpoints.port`)."""
     tls: ServerCertificate | None = None
-    """None serves in the clear."""
+    """The TLS settings; None serves plain HTTP."""
 
 
 class HttpEndpoints:
-    """A component; started when the store is."""
+    """The component that serves health checks, metrics and the version. Start it with the store."""
 
     def __init__(self, config: HttpConfig, store: Store, registry: CollectorRegistry) -> None:
-        """`registry` has what /metrics shows."""
+        """`registry` holds the metrics that /metrics serves."""
         self._config = config
         self._store = store
         self._registry = registry
@@ -63,7 +63,9 @@ class HttpEndpoints:
         return "http-endpoints"
 
     async def start(self) -> None:
-        """Raises OSError if the address cannot be bound or a certificate cannot be read."""
+        """Start listening. Raises OSError if the address cannot be bound or a certificate is
+        unreadable.
+        """
         config = self._config
         host, _, port = config.address.rpartition(":")
         tls = None if config.tls is None else renewing_context(config.tls)
@@ -113,7 +115,7 @@ class HttpEndpoints:
         )
 
     async def _unhealthy(self, excluded: Iterable[str], serializable: bool) -> str:
-        """Why; empty if the member is well."""
+        """Return the reason why the member is unhealthy; empty if it is healthy."""
         for alarm in self._store.alarms.raised():
             if alarm.type.name not in excluded:
                 return f"ALARM {alarm.type.name}"

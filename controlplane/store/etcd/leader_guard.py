@@ -10,10 +10,12 @@ from podling.controlplane.store.watch_streams import WatchStream
 
 
 class LeaderGuard:
-    """Looks for a leader on behalf of any number of streams, with one timer for all."""
+    """Checks for a leader on behalf of any number of watch streams, with one timer for all."""
 
     def __init__(self, members: ClusterMembers, timeout: float) -> None:
-        """Streams end after `timeout` seconds without a leader; it is not known at once."""
+        """Streams end after `timeout` seconds without a leader; the loss is not noticed
+        immediately.
+        """
         self._members = members
         self._timeout = timeout
         self._streams: set[WatchStream] = set()
@@ -22,7 +24,7 @@ class LeaderGuard:
 
     @contextmanager
     def guarded(self, stream: WatchStream) -> Iterator[None]:
-        """Within, the stream is closed with NoLeader when there is none."""
+        """While in this context, close the stream with NoLeader if the cluster has no leader."""
         self._streams.add(stream)
         if self._timer is None:
             self._last_seen = asyncio.get_running_loop().time()

@@ -1,9 +1,9 @@
-"""Lines in which callers wait for a lock or for leadership (etcd: client/v3/concurrency).
+"""The queues in which callers wait for a lock or an election (etcd: client/v3/concurrency).
 
-A waiter in the queue NAME has the key NAME/LEASE, the lease in hexadecimal, and loses it with
-the lease. It is the turn of the key that was created first. Each waits only for the one before it
-to go, so that one caller wakes when one goes. Clients that run the same recipe themselves stand in
-the same lines.
+A waiter in the queue NAME holds the key NAME/LEASE, with the lease in hexadecimal, and loses it
+with the lease. The key that was created first is at the head. Each waiter watches only its
+predecessor, so one caller wakes when one leaves. Clients that run the same recipe themselves share
+these queues.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from podling.controlplane.store.etcd.callers_store import CallersStore
 from podling.controlplane.store.key_values import Event, KeyValue
 
 LEASE_TTL = 60
-"""Seconds, of the lease of a caller that brings none."""
+"""TTL in seconds of the lease that is granted to a caller that brings none."""
 
 
 class Place(NamedTuple):
@@ -26,18 +26,18 @@ class Place(NamedTuple):
 
     key: bytes
     created: int
-    """Revision at which the key was created: the smaller, the earlier the turn."""
+    """The revision at which the key was created. Lower revisions go first."""
 
 
 class KeyAtRevision(NamedTuple):
-    """A key and the revision at which it was so."""
+    """A key's record, or None, and the store's revision when it was read."""
 
     kv: KeyValue | None
     revision: int
 
 
 class LockQueue:
-    """The line of one name."""
+    """The queue of waiters for one lock or election name."""
 
     def __init__(self, store: CallersStore, name: bytes) -> None:
         self._store = store
@@ -60,19 +60,21 @@ class LockQueue:
         return place
 
     async def set(self, place: Place, value: bytes, lease: int) -> rq.TxnResponse:
-        """Change the value; it has not `succeeded` if the place is lost."""
+        """Change a waiter's value. The response's `succeeded` is false if it has lost its place."""
         return await self._if_held(place, rq.PutRequest(place.key, value, lease))
 
     async def leave(self, place: Place) -> rq.TxnResponse:
-        """Give the place up; it has not `succeeded` if it was lost before."""
+        """Leave the queue. The response's `succeeded` is false if the place was already lost."""
         return await self._if_held(place, rq.DeleteRangeRequest(place.key))
 
     async def first(self) -> KeyAtRevision:
-        """Whose turn it is now."""
+        """Return the waiter at the head of the queue, which holds the lock or leads the
+        election.
+        """
         return await self._at_end(rq.SortOrder.ASCEND)
 
     async def wait_for_change(self, since: int) -> None:
-        """Wait for a change of the line after the revision `since`."""
+        """Wait until the queue changes after the revision `since`."""
         async with aclosing(
             self.changes(self._prefix, since + 1, range_end=self._prefix_end)
         ) as changes:
@@ -82,8 +84,11 @@ class LockQueue:
     async def changes(
         self, key: bytes, start: int, *, range_end: bytes = b""
     ) -> AsyncGenerator[tuple[Event, int], None]:
-        """Every change from the revision `start` on, with the revision of the store; ends if the
-        history was compacted before it was read: look again then."""
+        """Yield each change from the revision `start` on, with the store's revision.
+
+        It ends if the history is compacted before it is read. The caller must then read the keys
+        again.
+        """
         stream = self._store.watch_stream()
         try:
             request = rq.WatchCreateRequest(key, range_end, start_revision=start)
@@ -124,7 +129,9 @@ class LockQueue:
                         break
 
     async def _at_end(self, order: rq.SortOrder, max_created: int = 0) -> KeyAtRevision:
-        """The first (ASCEND) or last of the waiters enqueued up to this revision; 0: of all."""
+        """Return the first (ASCEND) or last waiter among those created up to `max_created`; 0 means
+        all.
+        """
         request = rq.RangeRequest(
             self._prefix,
             self._prefix_end,
@@ -143,7 +150,8 @@ class LockQueue:
 
 @asynccontextmanager
 async def keep_alive(store: CallersStore, lease: int) -> AsyncIterator[int]:
-    """A lease, granted if it is 0, that is renewed within; afterwards its owner must do so.
+    """Keep a lease renewed while in this context, granting one if it is 0. Then its owner must
+    renew it.
 
     Raises LeaseNotFound.
     """

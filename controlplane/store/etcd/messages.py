@@ -1,4 +1,4 @@
-"""etcd's protobuf messages <-> our values. Knows protobuf, not the gRPC library."""
+"""Converts between etcd's protobuf messages and our own values, without the gRPC library."""
 
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -12,7 +12,7 @@ from podling.controlplane.store.key_values import Event, KeyValue
 
 
 def range_request(message: rpc_pb2.RangeRequest) -> rq.RangeRequest:
-    """Raises InvalidSortOption."""
+    """Convert a RangeRequest message. Raises InvalidSortOption."""
     try:
         order, target = rq.SortOrder(message.sort_order), rq.SortTarget(message.sort_target)
     except ValueError as error:
@@ -50,7 +50,9 @@ def delete_range_request(message: rpc_pb2.DeleteRangeRequest) -> rq.DeleteRangeR
 
 
 def txn_request(message: rpc_pb2.TxnRequest) -> rq.TxnRequest:
-    """Raises InvalidSortOption, and KeyNotFound for an operation that is empty, as etcd does."""
+    """Convert a TxnRequest message. Raises InvalidSortOption, or like etcd KeyNotFound for an empty
+    op.
+    """
     return rq.TxnRequest(
         [_compare(each) for each in message.compare],
         [_operation(each) for each in message.success],
@@ -93,7 +95,7 @@ _FILTERS = frozenset(int(each) for each in rq.WatchFilter)
 
 
 def watch_create_request(message: rpc_pb2.WatchCreateRequest) -> rq.WatchCreateRequest:
-    """Without a key, everything from the first possible key on is watched."""
+    """Convert a WatchCreateRequest message. An empty key stands for the first possible key."""
     return rq.WatchCreateRequest(
         message.key or b"\0",
         message.range_end,
@@ -110,7 +112,9 @@ def watch_create_request(message: rpc_pb2.WatchCreateRequest) -> rq.WatchCreateR
 
 
 class ResponseWriter:
-    """Makes the responses of one member; `term` returns its raft term now."""
+    """Builds one member's protobuf responses with their headers. `term` returns its current Raft
+    term.
+    """
 
     def __init__(self, cluster_id: int, member_id: int, term: Callable[[], int]) -> None:
         self._cluster_id = cluster_id
@@ -189,7 +193,7 @@ _OPERATIONS: dict[type, tuple[str, Callable[[Any, _Header], Any]]] = {
 
 
 def _response_op(response: rq.OperationResponse) -> rpc_pb2.ResponseOp:
-    """Within a transaction the header has the revision only."""
+    """Convert one response of a transaction, whose header has only the revision."""
     field, write = _OPERATIONS[type(response)]
     return rpc_pb2.ResponseOp(**{field: write(response, _Header(revision=response.revision))})
 

@@ -1,9 +1,9 @@
-"""What a front must know to serve a service: each method's path, messages and handler.
+"""Describes a gRPC service for any frontend: each method's path, message types and handler.
 
-A service is a plain object with a method for each of the `.proto`: `HashKV` is `hash_kv`. It gets a
-decoded message (or an asynchronous iterator of them) and the caller; what it returns is a message
-to be encoded (or an asynchronous iterator of them), and what it refuses raises StoreError. So any
-front can serve it: the one on the gRPC library, a faster one, or a test that has none.
+A service is a plain object with a Python method for each one in the `.proto`: `HashKV` is
+`hash_kv`. It receives a decoded message (or an async iterator of them) and the caller. It returns a
+message to be encoded (or an async iterator of them), or raises StoreError. So any frontend can
+serve it: the one built on the gRPC library, a faster one, or a test that has none.
 """
 
 import re
@@ -21,27 +21,27 @@ Handler = Callable[[Any, Any], Any]
 
 
 class BadMessage(StoreError):
-    """What was sent cannot be decoded; gRPC's own status for it."""
+    """The request bytes cannot be decoded. The status code is the one that gRPC itself uses."""
 
     status = "INTERNAL"
     text = "the bytes that were sent are no message of this method's type"
 
 
 class Method(NamedTuple):
-    """One method of one service."""
+    """One method of a gRPC service, with its message types and its handler."""
 
     path: str
-    """`/package.Service/Method`, as HTTP/2 carries it."""
+    """The HTTP/2 path: `/package.Service/Method`."""
     request: type[Message]
     response: type[Message]
     streams_in: bool
-    """The handler takes an asynchronous iterator of requests."""
+    """Whether the handler takes an async iterator of requests."""
     streams_out: bool
-    """The handler is an asynchronous iterator of responses; otherwise its answer is awaited."""
+    """Whether the handler returns an async iterator of responses, rather than an awaitable."""
     handler: Handler
 
     def decode(self, data: bytes) -> Any:
-        """Raises BadMessage."""
+        """Decode a request message. Raises BadMessage."""
         try:
             return self.request.FromString(data)
         except DecodeError as error:

@@ -15,7 +15,7 @@ RETRY_INTERVAL = 1.0
 
 
 class Publication:
-    """A component; started after the store."""
+    """The component that publishes this member's name and client URLs. Start it after the store."""
 
     def __init__(
         self,
@@ -25,8 +25,9 @@ class Publication:
         fatal: OnDeath,
         peer_urls: Sequence[str] = (),
     ) -> None:
-        """`peer_urls`: where the others should find this member, if configured; it warns if they
-        look elsewhere, and changes nothing."""
+        """`peer_urls` are this member's configured peer URLs, if any. If the membership lists
+        others, a warning is logged and nothing is changed.
+        """
         self._members = members
         self._member_name = member_name
         self._client_urls = tuple(client_urls)
@@ -58,7 +59,9 @@ class Publication:
             await asyncio.sleep(RETRY_INTERVAL)
 
     def _warn_if_elsewhere(self) -> bool:
-        """Whether the list of members has other peer URLs for this one."""
+        """Log a warning if the membership has other peer URLs for this member, and return whether
+        it does.
+        """
         members = self._members
         me = members.now.members.get(members.own_id)
         if me is None or not self._peer_urls or self._peer_urls == frozenset(me.peer_urls):

@@ -1,4 +1,4 @@
-"""The Auth service."""
+"""etcd's Auth service: logins, users, roles and permissions."""
 
 from podling.controlplane.etcdpb import auth_pb2
 from podling.controlplane.store import auth_requests as rq
@@ -11,7 +11,7 @@ from podling.controlplane.store.store import Store
 
 
 class AuthService:
-    """etcdserverpb.Auth"""
+    """Implements etcdserverpb.Auth."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store

@@ -1,4 +1,4 @@
-"""The Cluster service."""
+"""etcd's Cluster service, which lists and changes the members."""
 
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.replica.members.membership import Membership
@@ -9,7 +9,7 @@ from podling.controlplane.store.store import Store
 
 
 class ClusterService:
-    """etcdserverpb.Cluster"""
+    """Implements etcdserverpb.Cluster."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store

@@ -15,7 +15,7 @@ from podling.controlplane.store.store import Store
 
 
 class ElectionService:
-    """v3electionpb.Election"""
+    """Implements v3electionpb.Election."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store
@@ -24,7 +24,9 @@ class ElectionService:
     async def campaign(
         self, request: election_pb2.CampaignRequest, caller: Caller
     ) -> election_pb2.CampaignResponse:
-        """Raises LeaseNotFound. The lease is renewed until the caller leads."""
+        """Wait until the caller wins the election, renewing its lease meanwhile. Raises
+        LeaseNotFound.
+        """
         store = CallersStore(self._store, caller)
         line = LockQueue(store, request.name)
         async with keep_alive(store, request.lease) as lease:
@@ -38,7 +40,9 @@ class ElectionService:
     async def proclaim(
         self, request: election_pb2.ProclaimRequest, caller: Caller
     ) -> election_pb2.ProclaimResponse:
-        """Raises MissingLeaderKey, and ElectionNotLeader if the caller leads no more."""
+        """Update the leader's value. Raises MissingLeaderKey, or ElectionNotLeader if it no longer
+        leads.
+        """
         line, place = self._place(request, caller)
         answer = await line.set(place, request.value, request.leader.lease)
         if not answer.succeeded:
@@ -48,7 +52,7 @@ class ElectionService:
     async def leader(
         self, request: election_pb2.LeaderRequest, caller: Caller
     ) -> election_pb2.LeaderResponse:
-        """Raises ElectionNoLeader."""
+        """Return the election's current leader. Raises ElectionNoLeader."""
         line = LockQueue(CallersStore(self._store, caller), request.name)
         kv, revision = await line.first()
         if kv is None:
@@ -58,7 +62,7 @@ class ElectionService:
     async def observe(
         self, request: election_pb2.LeaderRequest, caller: Caller
     ) -> AsyncIterator[election_pb2.LeaderResponse]:
-        """Each leader and each value that it proclaims, without end."""
+        """Stream each new leader and each value that it proclaims, indefinitely."""
         line = LockQueue(CallersStore(self._store, caller), request.name)
         while True:
             kv, revision = await line.first()
@@ -75,7 +79,9 @@ class ElectionService:
     async def resign(
         self, request: election_pb2.ResignRequest, caller: Caller
     ) -> election_pb2.ResignResponse:
-        """Raises MissingLeaderKey. Who leads no more has resigned already."""
+        """Give up leadership, which also succeeds if it is already lost. Raises
+        MissingLeaderKey.
+        """
         line, place = self._place(request, caller)
         answer = await line.leave(place)
         return election_pb2.ResignResponse(header=self._writer.header(answer.revision))

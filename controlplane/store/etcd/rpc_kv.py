@@ -1,4 +1,4 @@
-"""The KV service: decode, ask the store, encode."""
+"""etcd's KV service, which decodes each request, calls the store and encodes the response."""
 
 import asyncio
 
@@ -11,11 +11,11 @@ from podling.controlplane.store.etcd.messages import ResponseWriter
 from podling.controlplane.store.store import Store
 
 SLICE = 2000
-"""Keys encoded between two turns of the event loop."""
+"""Number of keys to encode before yielding to the event loop."""
 
 
 class KVService:
-    """etcdserverpb.KV"""
+    """Implements etcdserverpb.KV."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store

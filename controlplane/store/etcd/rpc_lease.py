@@ -1,4 +1,4 @@
-"""The Lease service."""
+"""etcd's Lease service, which grants, renews, revokes and lists leases."""
 
 from collections.abc import AsyncIterator
 
@@ -11,7 +11,7 @@ from podling.controlplane.store.store import Store
 
 
 class LeaseService:
-    """etcdserverpb.Lease"""
+    """Implements etcdserverpb.Lease."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store

@@ -11,16 +11,17 @@ from podling.controlplane.store.store import Store
 
 
 class LockService:
-    """v3lockpb.Lock"""
+    """Implements v3lockpb.Lock."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store
         self._writer = writer
 
     async def lock(self, request: lock_pb2.LockRequest, caller: Caller) -> lock_pb2.LockResponse:
-        """Raises LeaseNotFound, and SessionExpired if the lease ran out while waiting.
+        """Wait for the lock, renewing the lease until it is held. A cancelled waiter leaves the
+        queue.
 
-        The lease is renewed until the lock is held. A cancelled waiter leaves the queue.
+        Raises LeaseNotFound, and SessionExpired if the lease ran out while waiting.
         """
         store = CallersStore(self._store, caller)
         line = LockQueue(store, request.name)

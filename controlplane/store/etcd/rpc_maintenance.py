@@ -1,4 +1,4 @@
-"""The Maintenance service."""
+"""etcd's Maintenance service: status, alarms, hashes, snapshots and leadership transfer."""
 
 import asyncio
 import hashlib
@@ -19,17 +19,17 @@ from podling.controlplane.store.store import Store
 from podling.controlplane.store.version import STORAGE_VERSION, VERSION
 
 PIECE_BYTES = 64 * 1024
-"""Of a snapshot, in one message."""
+"""Bytes of a snapshot sent in one message."""
 
 PADDED_TO = 512
-"""The size of a snapshot without its hash is a multiple of this, as that of etcd's is."""
+"""A snapshot without its hash is padded to a multiple of this size, like etcd's."""
 
 SNAPSHOT_PATIENCE = 60.0
-"""Seconds without a byte read after which a snapshot is given up."""
+"""Seconds that a client may stop reading before its snapshot is abandoned."""
 
 
 class MaintenanceService:
-    """etcdserverpb.Maintenance"""
+    """Implements etcdserverpb.Maintenance."""
 
     def __init__(
         self,
@@ -57,7 +57,9 @@ class MaintenanceService:
     async def status(
         self, request: rpc_pb2.StatusRequest, caller: Caller
     ) -> rpc_pb2.StatusResponse:
-        """For every user: kube-apiserver, which is not root, learns from it what it may ask for."""
+        """Return this member's status to any user: kube-apiserver, which is not root, reads its
+        version.
+        """
         await check_authenticated(self._store, caller)
         status = self._store.status()
         replica = status.replica
@@ -79,7 +81,7 @@ class MaintenanceService:
     async def defragment(
         self, request: rpc_pb2.DefragmentRequest, caller: Caller
     ) -> rpc_pb2.DefragmentResponse:
-        """Memory needs none."""
+        """Do nothing, because a store in memory needs no defragmentation."""
         await check_admin(self._store, caller)
         return rpc_pb2.DefragmentResponse(header=self._writer.header(self._store.revision))
 
@@ -103,7 +105,7 @@ class MaintenanceService:
     async def move_leader(
         self, request: rpc_pb2.MoveLeaderRequest, caller: Caller
     ) -> rpc_pb2.MoveLeaderResponse:
-        """Raises NotLeader: as in etcd only the leader serves this."""
+        """Transfer leadership. Raises NotLeader on any member but the leader, as etcd does."""
         await check_admin(self._store, caller)
         if not self._store.status().replica.is_leader:
             raise errors.NotLeader
@@ -115,8 +117,10 @@ class MaintenanceService:
     async def snapshot(
         self, request: rpc_pb2.SnapshotRequest, caller: Caller
     ) -> AsyncIterator[rpc_pb2.SnapshotResponse]:
-        """All of the store at one revision in pieces, padded with zeros, and then the SHA-256 of
-        them. etcdctl knows by the size of the whole whether the hash is there."""
+        """Stream the whole store at one revision, padded with zeros and followed by its SHA-256.
+
+        etcdctl tells from the total size whether the hash is present.
+        """
         await check_admin(self._store, caller)
         size, chunks = await self._store.snapshot()
         padding = bytes(-size % PADDED_TO)
@@ -135,7 +139,9 @@ class MaintenanceService:
         yield _piece(digest.digest(), 0)
 
     def _wrong(self, leader: int) -> list[str]:
-        """What etcdctl shows as errors of a member; alarms in the text form of their messages."""
+        """Return the errors that etcdctl shows for a member: no leader, and alarms in protobuf text
+        form.
+        """
         alarms = [
             f"memberID:{each.member_id} alarm:{each.type.name} "
             for each in self._store.alarms.raised()
@@ -144,8 +150,10 @@ class MaintenanceService:
 
 
 class _Unread:
-    """What is left of a snapshot. Until it is read or dropped no compacted history is freed, so it
-    is dropped when the client stops reading for `patience` seconds."""
+    """The unread rest of a snapshot, which is dropped if the client stalls for `patience` seconds.
+
+    Until it is read or dropped, no compacted history can be freed.
+    """
 
     def __init__(self, chunks: Iterator[bytes], patience: float) -> None:
         self._chunks: Iterator[bytes] | None = chunks
@@ -156,7 +164,7 @@ class _Unread:
         return self
 
     def __next__(self) -> bytes:
-        """Raises Timeout if it was dropped."""
+        """Return the next chunk. Raises Timeout if the snapshot was dropped."""
         if self._timer is not None:
             self._timer.cancel()
         if self._chunks is None:

@@ -1,4 +1,4 @@
-"""The Watch service: one stream of the client's requests, one of answers."""
+"""etcd's Watch service, with one stream of requests from the client and one of responses."""
 
 from collections.abc import AsyncIterator
 from contextlib import nullcontext
@@ -16,11 +16,11 @@ from podling.controlplane.store.watch_streams import WatchStream
 
 
 class WatchService:
-    """etcdserverpb.Watch
+    """Implements etcdserverpb.Watch.
 
-    A client that will send no more requests (it closed its half of the stream) is still notified of
-    what it asked for, as by etcd. One that requires a leader is cut off with "no leader" when none
-    has been known for `leader_timeout` seconds, so that it can look for another member.
+    As in etcd, a client that has closed its half of the stream still receives the events that it
+    asked for. A client that requires a leader is cut off with "no leader" when none has been known
+    for `leader_timeout` seconds, so that it can try another member.
     """
 
     def __init__(self, store: Store, writer: ResponseWriter, *, leader_timeout: float) -> None:

@@ -1,4 +1,4 @@
-"""What a listener for clients shows of itself, and demands of them."""
+"""The TLS certificate of a listener for clients, and the client certificates that it requires."""
 
 import ssl
 from dataclasses import dataclass
@@ -7,17 +7,17 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True)
 class ServerCertificate:
-    """Files in PEM form."""
+    """The paths of a server's certificate, its key and its client CA, all in PEM."""
 
     certificate: Path
     key: Path
     client_ca: Path | None
-    """Signs the certificates that clients must show; None: they need none."""
+    """The CA that must have signed clients' certificates; None if clients need none."""
     names_users: bool = True
-    """Whether such a certificate identifies the caller (etcd: --client-cert-auth)."""
+    """Whether a client's certificate also identifies it as a user (etcd: --client-cert-auth)."""
 
     def context(self) -> ssl.SSLContext:
-        """For listeners that use the standard library's TLS. Raises OSError."""
+        """Return a TLS context for listeners that use the standard library. Raises OSError."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         context.load_cert_chain(self.certificate, self.key)
@@ -28,15 +28,17 @@ class ServerCertificate:
 
 
 class CertificateFiles:
-    """Notices when the files are others than before, so that a renewed certificate needs no
-    restart. Asked at every new connection, from whatever thread."""
+    """Detects changed certificate files, so that a renewed certificate needs no restart.
+
+    It is called for every new connection, from any thread.
+    """
 
     def __init__(self, tls: ServerCertificate) -> None:
         self._tls = tls
         self._seen = self._stamps()
 
     def renewed(self) -> bool:
-        """Whether there are other files, and they are whole and fit together."""
+        """Whether the files have changed, and are now complete and match each other."""
         try:
             stamps = self._stamps()
             if stamps == self._seen:
@@ -55,7 +57,9 @@ class CertificateFiles:
 
 
 def renewing_context(tls: ServerCertificate) -> ssl.SSLContext:
-    """A context that hands each connection on to that of the newest files. Raises OSError."""
+    """Return a TLS context that uses the newest certificate files for each connection. Raises
+    OSError.
+    """
     files, first = CertificateFiles(tls), tls.context()
     newest = first
 

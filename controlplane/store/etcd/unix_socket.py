@@ -1,4 +1,4 @@
-"""A place for a listener's socket in the file system."""
+"""Prepares the path of a listener's Unix socket, so that only this process's user can connect."""
 
 import contextlib
 import errno
@@ -9,16 +9,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 OTHERS = 0o077
-"""What is taken from the mode of files while the socket is bound."""
+"""The umask in effect while the socket is bound."""
 MODE = 0o600
 
 
 @contextlib.contextmanager
 def private(path: Path) -> Iterator[None]:
-    """Inside, the caller may bind a socket at `path`, for this process's user alone.
+    """Within this context, the caller may bind a socket at `path` that only this user can use.
 
-    One that a dead process has left there is removed. Raises OSError if a process listens there, if
-    it is no socket, or none can be made there.
+    A socket left by a dead process is removed. Raises OSError if a process listens there, if the
+    path is not a socket, or if none can be created there.
     """
     _clear(path)
     _try(path)
@@ -50,7 +50,7 @@ def _is_served(path: Path) -> bool:
 
 
 def _try(path: Path) -> None:
-    """The library that is to bind it would not report why it cannot."""
+    """Try binding the path, because the gRPC library would not report why it cannot."""
     with socket.socket(socket.AF_UNIX) as made:
         made.bind(str(path))
     path.unlink()

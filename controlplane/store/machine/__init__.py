@@ -1,4 +1,4 @@
-"""What the members replicate: keys with their history, leases, and the commands that change them.
+"""The store's replicated state: keys with their history, leases, and the commands that change them.
 
-Pure: it takes the time as an argument, and waits for nothing.
+This package is pure: it takes the time as an argument, and never waits.
 """

@@ -1,10 +1,10 @@
-"""Alarms: what a member has found wrong with itself (etcd: server/etcdserver/api/v3alarm).
+"""Alarms, with which a member reports a problem with itself (etcd: server/etcdserver/api/v3alarm).
 
-They are replicated, so that every member refuses the same commands from the same one on, and stay
-until an operator has looked and disarmed them:
+They are replicated, so that all members start refusing commands at the same log entry. They stay
+until an operator disarms them:
 
-    NOSPACE   a member is over its quota: nothing that adds to the store
-    CORRUPT   a member has other keys than the leader: nothing at all
+    NOSPACE   a member is over its quota: commands that add data are refused
+    CORRUPT   a member's keys differ from the leader's: all writes are refused
 """
 
 from collections.abc import Iterable
@@ -25,7 +25,7 @@ _ALL_BUT_RENEWALS = (
 
 
 class Alarms:
-    """Which member has raised which alarm."""
+    """The set of active alarms, each with the member that raised it."""
 
     def __init__(self, raised: Iterable[Alarm] = ()) -> None:
         self._raised = dict.fromkeys(raised)
@@ -37,14 +37,16 @@ class Alarms:
         return alarm in self._raised
 
     def listed(self, kind: AlarmType = AlarmType.NONE) -> list[Alarm]:
-        """All of a kind, or all; by kind and member."""
+        """Return the alarms of one type, or all for NONE, sorted by type and member."""
         return sorted(
             (each for each in self._raised if kind in (AlarmType.NONE, each.type)),
             key=lambda each: (each.type, each.member_id),
         )
 
     def change(self, request: AlarmRequest) -> list[Alarm]:
-        """Raise or take back an alarm; return what was raised (before too) or taken back."""
+        """Activate or deactivate an alarm, and return the alarms affected, even one that was
+        already active.
+        """
         alarm = Alarm(request.member_id, request.type)
         if request.action == AlarmAction.ACTIVATE:
             if alarm.type == AlarmType.NONE:
@@ -57,7 +59,7 @@ class Alarms:
         return [alarm]
 
     def check(self, request: object) -> None:
-        """Raises Corrupt and NoSpace if no such command is carried out now."""
+        """Raise Corrupt or NoSpace if an active alarm forbids this command."""
         kinds = {each.type for each in self._raised}
         if AlarmType.CORRUPT in kinds and isinstance(request, _ALL_BUT_RENEWALS):
             raise errors.Corrupt
@@ -66,7 +68,7 @@ class Alarms:
 
 
 def adds(request: object) -> bool:
-    """Whether the command makes the store larger for good."""
+    """Whether the command can permanently add data to the store."""
     if isinstance(request, rq.TxnRequest):
         return rq.has_puts(request)
     return isinstance(request, rq.PutRequest | rq.LeaseGrantRequest)

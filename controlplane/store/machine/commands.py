@@ -1,4 +1,4 @@
-"""The commands that replicas agree on, as bytes.
+"""Encodes the store's replicated commands as bytes.
 
     command   = version:u8 operation
     operation = kind:u8 body            within TXN only PUT, DELETE, TXN and RANGE
@@ -56,7 +56,7 @@ from podling.controlplane.store.requests import (
 )
 
 VERSION = 2
-"""The newest that this program understands; it goes on understanding all before."""
+"""The newest command version that this release understands. It understands all earlier ones too."""
 FIRST_VERSION = 1
 
 #: What can be replicated.
@@ -93,7 +93,7 @@ _SORT_ORDERS, _SORT_TARGETS = tuple(SortOrder), tuple(SortTarget)
 
 
 class CommandError(ValueError):
-    """Bytes that are no command this version understands; says why."""
+    """The bytes are not a command that this release understands. The message says why."""
 
 
 def since(command: Command) -> int:
@@ -102,19 +102,19 @@ def since(command: Command) -> int:
 
 
 def version_of(data: bytes) -> int:
-    """The same for a command that is encoded."""
+    """Return the version that a member must know to apply an encoded command."""
     return data[0]
 
 
 def encode(command: Command) -> bytes:
-    """Raises struct.error if a number does not fit into 64 bits."""
+    """Encode a command. Raises struct.error if a number does not fit into 64 bits."""
     parts = [bytes([since(command)])]
     _write(parts, command)
     return b"".join(parts)
 
 
 def decode(data: bytes, newest: int = VERSION) -> Command:
-    """Raises CommandError if `data` is damaged or of a version above `newest`."""
+    """Decode a command. Raises CommandError if `data` is damaged or of a version above `newest`."""
     if not data or not FIRST_VERSION <= data[0] <= newest:
         raise CommandError(
             f"replicated command of version {data[0] if data else 'none'}, but this program knows "

@@ -1,4 +1,4 @@
-"""Single values as bytes, in the younger formats of the machine.
+"""Encodes single values as bytes, for the commands and snapshot sections added in version 2.
 
 number = i72                     room for both kinds of numbers in etcd's messages, u64 and i64
 text   = length:u32 UTF-8
@@ -13,12 +13,13 @@ _NUMBER_SIZE = 9
 
 
 def write(*values: str | bytes | int) -> bytes:
-    """The values, one behind the other."""
+    """Encode the values one after another."""
     return b"".join(map(_write, values))
 
 
 def read(data: bytes, at: int, kind: type) -> tuple[Any, int]:
-    """The value of `kind` (str, bytes, or a kind of int) at `at`, and where it ends.
+    """Decode a value of `kind` (str, bytes or an int type) at `at`; return it and the offset after
+    it.
 
     Raises struct.error and ValueError if it is damaged.
     """

@@ -1,8 +1,8 @@
-"""A checksum of the store by which members compare themselves (etcd: mvcc/hash.go, HashKV).
+"""Computes the checksum with which members compare their stores (etcd: mvcc/hash.go, HashKV).
 
-It covers what can be read at the compact revision and up to the hashed one, and nothing that
-differs between members which applied the same commands: not how far the sweep has come, and not
-which member came from a snapshot. It is not the number that etcd computes.
+It covers everything readable from the compact revision up to the hashed one. It covers nothing that
+can differ between members that applied the same commands, such as how far the sweep has come or
+whether a member was restored from a snapshot. The value is not the one that etcd computes.
 """
 
 import zlib
@@ -12,7 +12,7 @@ from podling.controlplane.store.machine.mvcc import Mvcc
 from podling.controlplane.store.machine.snapshots import encode_record
 
 SLICE = 1000
-"""Keys hashed between two yields."""
+"""Number of keys to hash between two yields."""
 
 
 def hash_kv(store: Mvcc, revision: int) -> Generator[None, None, int]:

@@ -1,4 +1,4 @@
-"""All that is remembered of one key (after etcd: server/storage/mvcc/key_index.go).
+"""The history of one key's records (after etcd: server/storage/mvcc/key_index.go).
 
 A key's records form generations. A generation begins with the put that creates the key and ends
 with the tombstone that deletes it; the next put begins a new one. For example, take the operations
@@ -47,7 +47,7 @@ class KeyIndex:
         self.older = None
 
     def append(self, record: KeyValue) -> None:
-        """Add the record of a later revision than all before."""
+        """Add a record whose revision is later than all previous ones."""
         if self.older is None:
             self.older = [self.newest]
         else:
@@ -73,9 +73,9 @@ class KeyIndex:
         return older[found - 1] if found else None
 
     def compact(self, revision: int) -> list[KeyValue]:
-        """Forget what no read at `revision` or later can see; return what was forgotten.
+        """Drop and return the records that no read at `revision` or later can see.
 
-        If that is every record, the index is of no more use (`is_dead_at` predicts that).
+        If that is every record, the index can be discarded (`is_dead_at` predicts that).
         """
         if self.newest.mod_revision <= revision:
             dropped, self.older = self.older or [], None
@@ -100,7 +100,9 @@ class KeyIndex:
         yield self.newest
 
     def generations(self) -> list[list[KeyValue]]:
-        """The records by life of the key; all but the last life end with a tombstone."""
+        """Return the records grouped by generation. Every generation but the last ends with a
+        tombstone.
+        """
         lives: list[list[KeyValue]] = []
         for record in self.records():
             if not lives or not lives[-1][-1].version:

@@ -13,7 +13,9 @@ from podling.controlplane.store.requests import NO_END
 
 
 def is_valid_range(key: bytes, range_end: bytes) -> bool:
-    """Whether the range names any key: it has a start, and an end behind it if it has one."""
+    """Whether the range contains any key: it has a start, and its end, if any, comes after the
+    start.
+    """
     return bool(key) and (not range_end or range_end == NO_END or key < range_end)
 
 
@@ -23,7 +25,7 @@ class KeyRanges:
     def __init__(self, ranges: Iterable[tuple[bytes, bytes]] = ()) -> None:
         self._starts: list[bytes] = []
         self._ends: list[bytes | None] = []
-        """None: no upper bound. Sorted and apart, as are the starts."""
+        """The end of each range, or None for no upper bound. Ranges are sorted and disjoint."""
         for each in ranges:
             self.add(*each)
 
@@ -31,7 +33,7 @@ class KeyRanges:
         self._add(*_bounds(key, range_end))
 
     def update(self, other: "KeyRanges") -> None:
-        """Add all that `other` has."""
+        """Add all ranges of `other`."""
         for each in zip(other._starts, other._ends, strict=True):
             self._add(*each)
 
@@ -47,7 +49,7 @@ class KeyRanges:
         return start < upto and end is not None and end <= upto
 
     def _add(self, start: bytes, end: bytes | None) -> None:
-        """Put one in the place of all that it touches."""
+        """Add a range, merging it with all ranges that it touches."""
         if end is not None and end <= start:
             return
         starts, ends = self._starts, self._ends
@@ -66,7 +68,7 @@ class KeyRanges:
 
 
 def _bounds(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
-    """First key, and the first one behind; None if there is no end."""
+    """Return a range's first key, and the first key after it, or None if it has no end."""
     if not range_end:
         return key, key + b"\0"
     return key, None if range_end == NO_END else range_end

@@ -1,5 +1,4 @@
-"""The replicated commands that came with version 2, as bytes: authentication, alarms, and
-the expiry of leases.
+"""Encodes the commands added in version 2: authentication, alarms and the expiry of leases.
 
     later     = kind:u8 field*                 the request's fields in their order
     field     = i72 | length:u32 data          by its type; text is UTF-8
@@ -60,12 +59,12 @@ class OnBehalf(NamedTuple):
 
 
 def encode(request: Any) -> bytes:
-    """Any of `KINDS`, without a version."""
+    """Encode a request of one of `KINDS`, without the version byte."""
     return bytes([KINDS[type(request)]]) + fields.write(*request)
 
 
 def decode(data: bytes, at: int) -> tuple[Any, int]:
-    """The request that begins at `at`, and where it ends.
+    """Decode the request at offset `at`, and return it with the offset after it.
 
     Raises struct.error and ValueError if it is damaged.
     """
@@ -83,7 +82,9 @@ def encode_identity(who: Identity) -> bytes:
 
 
 def decode_identity(data: bytes, at: int) -> tuple[Identity, int]:
-    """Raises as `decode`."""
+    """Decode an identity at offset `at`, and return it with the offset after it. Raises as
+    `decode`.
+    """
     user, at = fields.read(data, at, str)
     revision, at = fields.read(data, at, int)
     return Identity(user, revision), at

@@ -1,19 +1,21 @@
-"""Leases: keys that die together unless someone keeps them alive (etcd: server/lease/lessor.go).
+"""Leases, whose keys are deleted together unless the lease is renewed (etcd:
+server/lease/lessor.go).
 
-What is replicated is which leases exist, their time-to-live, and which keys are attached. Grants,
-renewals and revocations are commands in the log, so every member has them. When a lease ends is
-not replicated: each member counts from when it applied the grant or the last renewal, which is
-never before the time promised to the client. Only the leader acts on it, by proposing a revocation;
-so a lease ends on all members at one revision. A renewal may stand in the log before the revocation
-although the leader did not know of it when it proposed that; it counts all the same. So the leader
-names how often the lease had been renewed when its time was up, and if that has changed the lease
-lives on. A member that begins to lead gives every lease its full time again, because clients could
-not renew while there was no leader. (etcd can keep the time left of long leases by checkpoints;
-that is an experiment of its own, and not here.)
+The existence of leases, their TTLs and their attached keys are replicated: grants, renewals and
+revocations are commands in the log. The deadline is not replicated. Each member counts from when it
+applied the grant or the last renewal, which is never earlier than the time promised to the client.
+Only the leader acts on a deadline, by proposing a revocation, so a lease ends on all members at the
+same revision.
 
-Worked example, times in seconds: a lease of 5 is granted at 100, so it ends at 105. Renewed at 103
-it ends at 108; `expired(106)` then finds that the entry made at 100 is no longer true and makes one
-for 108. At 108.5 the lease is returned, and again a second later if it was not revoked meanwhile.
+A renewal may get into the log ahead of a revocation that the leader proposed without knowing of it,
+and must still count. So the revocation names the lease's number of renewals when it expired, and
+has no effect if that has changed. A new leader gives every lease its full TTL again, because
+clients could not renew while there was no leader. (etcd's experimental lease checkpoints, which
+preserve the remaining time, are not implemented.)
+
+For example, a lease of 5 s granted at time 100 ends at 105. Renewed at 103, it ends at 108;
+`expired(106)` then finds that the check scheduled at 100 is outdated and schedules one for 108. At
+108.5 the lease is returned, and again a second later if it has not been revoked.
 """
 
 import heapq
@@ -29,11 +31,11 @@ MAX_TTL = 9_000_000_000
 RETRY = 1.0
 
 SLACK = 1000
-"""Checks of leases that are gone which may stay in the heap."""
+"""Number of checks of deleted leases that may stay in the heap before it is rebuilt."""
 
 
 class Lease:
-    """One lease. `ttl` and `deadline` are in seconds, the latter of this member's clock."""
+    """One lease. `ttl` and `deadline` are in seconds, the latter on this member's clock."""
 
     __slots__ = ("deadline", "id", "keys", "renewals", "ttl")
 
@@ -43,7 +45,9 @@ class Lease:
         self.deadline = deadline
         self.keys: set[bytes] = set()
         self.renewals = 0
-        """Since the grant, or since the cluster went over to version 2; the same everywhere."""
+        """Number of renewals since the grant, or since the upgrade to version 2; equal on all
+        members.
+        """
 
 
 class Leases:
@@ -52,7 +56,9 @@ class Leases:
     def __init__(self) -> None:
         self._leases: dict[int, Lease] = {}
         self._checks: list[tuple[float, int]] = []
-        """Heap of (when to look, lease id): at least one for each lease, not after its end."""
+        """A heap of (check time, lease ID), with at least one entry per lease, no later than its
+        deadline.
+        """
 
     def __contains__(self, lease_id: object) -> bool:
         return lease_id in self._leases
@@ -67,7 +73,7 @@ class Leases:
         return self._leases.get(lease_id)
 
     def grant(self, lease_id: int, ttl: int, now: float) -> Lease:
-        """Raises LeaseExists, LeaseTTLTooLarge, and LeaseNotFound for the id 0."""
+        """Create a lease. Raises LeaseExists, LeaseTTLTooLarge, or LeaseNotFound for the ID 0."""
         if not lease_id:
             raise errors.LeaseNotFound
         if ttl > MAX_TTL:
@@ -79,7 +85,7 @@ class Leases:
         return lease
 
     def revoke(self, lease_id: int) -> list[bytes]:
-        """Forget a lease; return the keys that die with it, sorted. Raises LeaseNotFound."""
+        """Delete a lease, and return its keys, sorted, for deletion. Raises LeaseNotFound."""
         lease = self._leases.pop(lease_id, None)
         if lease is None:
             raise errors.LeaseNotFound
@@ -98,12 +104,12 @@ class Leases:
         return lease.ttl
 
     def reset_renewals(self) -> None:
-        """As of now every member counts them."""
+        """Reset all renewal counts, so that every member counts from the same point."""
         for lease in self._leases.values():
             lease.renewals = 0
 
     def renew_all(self, now: float) -> None:
-        """This member begins to lead."""
+        """Give every lease its full TTL again, because this member has become the leader."""
         for lease in self._leases.values():
             lease.deadline = now + lease.ttl
 
@@ -121,18 +127,20 @@ class Leases:
             lease.keys.add(key)
 
     def remaining(self, lease_id: int, now: float) -> int:
-        """Whole seconds left, as etcd's cut off; 0 if expired. Raises LeaseNotFound."""
+        """Return the seconds left, truncated as in etcd; 0 if expired. Raises LeaseNotFound."""
         lease = self._leases.get(lease_id)
         if lease is None:
             raise errors.LeaseNotFound
         return max(0, int(lease.deadline - now))
 
     def by_deadline(self) -> list[Lease]:
-        """All leases, the one that ends next first."""
+        """Return all leases, the earliest deadline first."""
         return sorted(self._leases.values(), key=lambda lease: (lease.deadline, lease.id))
 
     def expired(self, now: float, limit: int) -> list[int]:
-        """Up to `limit` leases to revoke. One that is not revoked comes again after `RETRY` s."""
+        """Return up to `limit` expired leases. One that is not revoked is returned again after
+        `RETRY` s.
+        """
         due: list[int] = []
         while self._checks and self._checks[0][0] <= now and len(due) < limit:
             _, lease_id = heapq.heappop(self._checks)

@@ -1,6 +1,6 @@
-"""The multi-version map: every key at every revision that has not been compacted.
+"""The multi-version map, which holds every key at every revision that has not been compacted.
 
-Revisions count transactions that changed something. All changes of one transaction share one
+Revisions count the transactions that changed something. All changes of one transaction share one
 revision and one entry of the history:
 
     store = Mvcc()                     # revision 1
@@ -12,16 +12,16 @@ revision and one entry of the history:
 Between a change and its commit, reads without a revision already see the change, as ranges inside
 an etcd transaction do.
 
-Three structures hold the data. `_indexes` maps each key to all its records. `_live` and `_dead`
-are the sorted keys that exist now, and those that do not but did at some revision that can still
-be read; so a read of now never walks over deleted keys. `_history` maps each revision that can
-still be watched to its events.
+Three structures hold the data. `_indexes` maps each key to all its records. `_live` has the sorted
+keys that exist now, and `_dead` those that exist only at older readable revisions, so a read of the
+current state never walks over deleted keys. `_history` maps each revision that can still be watched
+to its events.
 
-Compaction has two halves. `compact` takes effect at once: older revisions cannot be read any more.
-The memory is given back by `sweep`, a slice at a time, which follows the history from where the
-last sweep ended; so its cost is that of the changes forgotten, however many keys there are. While
-a snapshot is drawn (`pin`), nothing is swept. A store that a later snapshot has replaced is freed a
-slice at a time as well (`free`): letting go of half a million keys at once takes 135 ms.
+Compaction has two steps. `compact` takes effect immediately: older revisions can no longer be read.
+`sweep` then frees the memory, a slice at a time, by following the history from where the last sweep
+ended; so its cost depends on the compacted changes, not on the number of keys. Nothing is swept
+while a snapshot is being read (`pin`). A store that a later snapshot has replaced is also freed a
+slice at a time (`free`), because releasing half a million keys at once takes 135 ms.
 """
 
 import heapq
@@ -47,21 +47,21 @@ NEVER_COMPACTED = -1
 
 
 class Found(NamedTuple):
-    """The outcome of a read."""
+    """The records that a range read found, with the total count and the store's revision."""
 
     kvs: Sequence[KeyValue]
     total: int
-    """Keys in the range, whatever the limit."""
+    """The number of keys in the range, regardless of the limit."""
     revision: int
     """The store's revision when it was read, also where an older one was requested."""
 
 
 class Mvcc:
-    """The records of one store. Not thread-safe; every method returns without waiting."""
+    """The multi-version key-value data of one store. Not thread-safe; no method ever waits."""
 
     def __init__(self) -> None:
         self.revision = FIRST_REVISION
-        """Of the last committed transaction that changed anything."""
+        """The revision of the last committed transaction that changed anything."""
         self.compact_revision = NEVER_COMPACTED
         """The oldest revision that can be read, after the first compaction."""
         self.size = 0
@@ -76,7 +76,7 @@ class Mvcc:
         self._pins = 0
 
     def put(self, key: bytes, value: bytes, lease: int) -> KeyValue | None:
-        """Set a key as part of the transaction under way; return what it was before."""
+        """Set a key within the current transaction, and return its previous record, if any."""
         at = self.revision + 1
         index = self._indexes.get(key)
         previous = None
@@ -100,7 +100,7 @@ class Mvcc:
         return previous
 
     def delete(self, key: bytes) -> KeyValue | None:
-        """Delete a key as part of the transaction under way; return what it was, if it was."""
+        """Delete a key within the current transaction, and return its previous record, if any."""
         index = self._indexes.get(key)
         if index is None or not index.newest.version:
             return None
@@ -114,7 +114,7 @@ class Mvcc:
         return previous
 
     def delete_range(self, key: bytes, range_end: bytes = b"") -> list[KeyValue]:
-        """Delete every key of the range; return what they were, in order."""
+        """Delete every key in the range, and return their previous records in key order."""
         deleted = (self.delete(each) for each in list(self._keys_in(self._live, key, range_end)))
         return [kv for kv in deleted if kv is not None]
 
@@ -130,11 +130,11 @@ class Mvcc:
 
     @property
     def read_revision(self) -> int:
-        """What a read without a revision reads; also the revision of writes under way."""
+        """The revision that a read without one sees, which includes the uncommitted changes."""
         return self.revision + 1 if self._changes else self.revision
 
     def get(self, key: bytes) -> KeyValue | None:
-        """The key as it is now."""
+        """Return a key's current record, or None if it does not exist."""
         index = self._indexes.get(key)
         return index.newest if index is not None and index.newest.version else None
 
@@ -162,10 +162,10 @@ class Mvcc:
         return Found(kvs, len(kvs), now)
 
     def count(self, key: bytes, range_end: bytes = b"", revision: int = 0) -> int:
-        """How many keys the range has as of `revision` (0: now).
+        """Return the number of keys in the range as of `revision` (0: now).
 
-        Costs O(log n) for now. For an older revision it works back through the changes since, or
-        walks the range if that is shorter. Raises Compacted and FutureRevision.
+        For the current revision this takes O(log n). For an older one it works back through the
+        changes since, or walks the range if that is shorter. Raises Compacted or FutureRevision.
         """
         self.check_readable(revision)
         if not range_end:
@@ -192,7 +192,9 @@ class Mvcc:
             raise errors.Compacted(self.compact_revision)
 
     def events(self, at: int) -> tuple[Event, ...]:
-        """What happened at a revision from `compact_revision` on, in order of operations."""
+        """Return the events of a revision at or after `compact_revision`, in the order of their
+        operations.
+        """
         return self._history.get(at, ())
 
     def compact(self, revision: int) -> None:
@@ -208,12 +210,13 @@ class Mvcc:
 
     @property
     def unswept(self) -> int:
-        """Revisions that are compacted and still in memory."""
+        """The number of revisions that are compacted but still in memory."""
         return max(self.compact_revision - self._swept, 0)
 
     def sweep(self, limit: int) -> int:
-        """Free what compaction made unreadable: revisions until `limit` changes have been dealt
-        with, at least one. Return how many revisions that were (0 also while pinned).
+        """Free compacted revisions until `limit` changes are done, but at least one revision.
+
+        Returns the number of revisions freed, which is 0 while the store is pinned.
         """
         if self._pins:
             return 0
@@ -234,7 +237,8 @@ class Mvcc:
     def free(self, limit: int) -> int:
         """Free up to `limit` keys and `limit` revisions of a store that another has replaced.
 
-        Return how many those were (0 also while pinned). What is left cannot be read.
+        Returns the number freed, which is 0 while the store is pinned. The rest can no longer be
+        read.
         """
         if self._pins:
             return 0
@@ -248,11 +252,11 @@ class Mvcc:
 
     @property
     def left(self) -> int:
-        """Keys and revisions in memory."""
+        """The number of keys and revisions still in memory."""
         return len(self._indexes) + len(self._history)
 
     def pin(self) -> None:
-        """Keep everything in memory that is now, until `unpin`; pins nest."""
+        """Keep everything that is now in memory until `unpin`. Pins nest."""
         self._pins += 1
 
     def unpin(self) -> None:
@@ -272,7 +276,7 @@ class Mvcc:
         return index.record_at(revision) if index is not None else None
 
     def live_records(self) -> Iterator[KeyValue]:
-        """Every key as it is now, in no particular order."""
+        """Yield the current record of every key, in no particular order."""
         return (index.newest for index in self._indexes.values() if index.newest.version)
 
     def readable_records(self, key: bytes, first: int, last: int) -> list[KeyValue]:
@@ -353,7 +357,7 @@ class Mvcc:
                 yield kv
 
     def _positions(self, key: bytes, range_end: bytes) -> tuple[int, int]:
-        """Where the range begins and ends among the live keys."""
+        """Return the start and end positions of the range among the live keys."""
         first = self._live.bisect_left(key)
         if range_end == NO_END:
             return first, len(self._live)

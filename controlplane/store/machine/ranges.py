@@ -1,7 +1,8 @@
-"""The Range request: filters, order and limit on top of a read (etcd: server/etcdserver/txn).
+"""Executes Range requests: filters, sorting and limit on top of a read (etcd:
+server/etcdserver/txn).
 
-The order in which they apply is etcd's: read, filter by revision, sort, cut to the limit, and then
-strip the values. `total` is that of the read, untouched by filters and limit.
+The steps are in etcd's order: read, filter by revision, sort, cut to the limit, and then strip the
+values. `total` comes from the read, so filters and the limit do not affect it.
 """
 
 from collections.abc import Callable, Sequence
@@ -79,7 +80,7 @@ def _filtered(kvs: Sequence[KeyValue], request: RangeRequest) -> Sequence[KeyVal
 
 
 def _sorted(kvs: Sequence[KeyValue], request: RangeRequest) -> Sequence[KeyValue]:
-    """By key they are already; another target without an order means ascending."""
+    """Sort the records, which are in key order. A target without an order means ascending."""
     descending = request.sort_order == SortOrder.DESCEND
     if request.sort_target == SortTarget.KEY and not descending:
         return kvs

@@ -1,4 +1,4 @@
-"""The whole store as a stream of bytes, drawn while writes go on.
+"""Serializes the whole store as a stream of bytes that can be read while writes continue.
 
     snapshot = magic:8 version:u16 revision:u64 compact_revision:i64 section* end
     section  = tag:u8 count:u32 item*          many sections of each tag, in this order
@@ -39,12 +39,12 @@ from podling.controlplane.store.requests import Alarm, AlarmType
 
 MAGIC = b"podlingS"
 VERSION = 2
-"""The newest that this program understands."""
+"""The newest snapshot version that this release understands."""
 
 LEASES, BASE, HISTORY, END, UPGRADE, ALARMS, AUTH, USERS, ROLES, RENEWALS = range(1, 11)
 
 SLICE = 256
-"""Items in one section; drawing one must not take longer than a few milliseconds."""
+"""Most items in one section, so that producing one takes only a few milliseconds."""
 
 T = TypeVar("T")
 
@@ -60,17 +60,17 @@ _SINCE_2 = frozenset((ALARMS, AUTH, USERS, ROLES, RENEWALS))
 
 
 class SnapshotError(ValueError):
-    """The bytes are no whole snapshot of a version this program knows; says why."""
+    """The bytes are not a complete snapshot of a known version. The message says why."""
 
 
 class Contents(NamedTuple):
-    """What a snapshot restores."""
+    """The state decoded from a snapshot."""
 
     store: Mvcc
     leases: Sequence[tuple[int, int]]
-    """(id, time-to-live in seconds)"""
+    """Each lease as (ID, TTL in seconds)."""
     renewals: Mapping[int, int]
-    """How often, of those leases that were renewed."""
+    """The renewal count of each lease that has been renewed, by lease ID."""
     attached: Sequence[tuple[int, bytes]]
     """(lease, key) of each key that has a lease."""
     cluster_version: int
@@ -86,7 +86,7 @@ def write(
     auth: AuthStore | None = None,
     alarms: Alarms | None = None,
 ) -> Iterator[bytes]:
-    """The state as of this call, in chunks, each a header or a section."""
+    """Return the state as of this call in chunks, each of which is the header or one section."""
     small = list(_small_sections(leases, cluster_version, auth or AuthStore(), alarms or Alarms()))
     chunks = _write(store, small)
     # Drawing the first chunk pins the store now, and makes sure that it is unpinned even if the
@@ -97,7 +97,7 @@ def write(
 def _small_sections(
     leases: Leases, cluster_version: int, auth: AuthStore, alarms: Alarms
 ) -> Iterator[bytes]:
-    """Everything but the keys."""
+    """Yield the sections for everything except the keys."""
     yield from _sections(UPGRADE, [_UPGRADE.pack(cluster_version)])
     yield from _sections(ALARMS, [_ALARM.pack(*each) for each in alarms.listed()])
     if not auth.pristine:
@@ -163,7 +163,7 @@ def encode_record(kv: KeyValue) -> bytes:
 
 
 def read(chunks: Iterable[bytes]) -> Contents:
-    """Build a store from the chunks of `write`, however they are cut. Raises SnapshotError."""
+    """Build a store from the bytes of `write`, in chunks of any size. Raises SnapshotError."""
     source = _Source(chunks)
     magic, version, revision, compact_revision = _HEADER.unpack(source.take(_HEADER.size))
     if magic != MAGIC:
@@ -227,7 +227,7 @@ def _read_sections(source: "_Source", readers: dict[int, Callable[[], None]]) ->
 
 
 class _AuthRead:
-    """What the sections about users and roles have had so far."""
+    """The auth state, users and roles read from a snapshot so far."""
 
     def __init__(self) -> None:
         self.states: list[tuple[bool, int]] = []
@@ -261,14 +261,16 @@ def _read_record(source: "_Source") -> KeyValue:
 
 
 class _Source:
-    """Takes pieces of any size from chunks of any size, and keeps the checksum of all taken."""
+    """Reads exact numbers of bytes from chunks of any size, and keeps a checksum of all bytes
+    read.
+    """
 
     def __init__(self, chunks: Iterable[bytes]) -> None:
         self._chunks = iter(chunks)
         self._data = b""
         self._at = 0
         self._summed = 0
-        """Bytes of `_data` that are in `_checksum`."""
+        """Number of bytes of `_data` that are already included in `_checksum`."""
         self._checksum = 0
 
     @property

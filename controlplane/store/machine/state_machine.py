@@ -1,9 +1,8 @@
-"""What the members of the store replicate: keys with their history, leases, users and alarms.
+"""The store's replicated state machine: keys with their history, leases, users and alarms.
 
-A command that is refused (an unknown lease, a compacted revision, a user who may not) is refused on
-every member alike and changes nothing; the refusal is its result. Watchers belong to this member
-alone: they are notified of every transaction here, and see no difference between a leader and a
-follower.
+A refused command (an unknown lease, a compacted revision, a missing permission) is refused on every
+member alike and changes nothing; the error is its result. Watchers are local to this member. They
+are notified of every transaction applied here, and work the same on a leader and on a follower.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -58,7 +57,9 @@ Now = Callable[[], float]
 
 
 class StoreStateMachine:
-    """Implements `podling.controlplane.replica.state_machine.StateMachine`."""
+    """Applies the store's commands. Implements
+    `podling.controlplane.replica.state_machine.StateMachine`.
+    """
 
     def __init__(
         self,
@@ -68,7 +69,7 @@ class StoreStateMachine:
         command_version: int = commands.VERSION,
         token_ttl: float = tokens.TTL,
     ) -> None:
-        """`max_pending_bytes` bounds what waits for one watcher (see `Watchers`)."""
+        """`max_pending_bytes` limits the events buffered for one watcher (see `Watchers`)."""
         self.now = now
         self.command_version = command_version
         self.cluster_version = commands.FIRST_VERSION
@@ -101,10 +102,10 @@ class StoreStateMachine:
         }
 
     def apply(self, index: int, term: int, command: bytes) -> object:
-        """Returns the response, or the StoreError that the command came to.
+        """Apply a command, and return its response or its StoreError.
 
-        Raises CommandError if this version does not understand the command: a member that skipped
-        it would differ from its peers from then on.
+        Raises CommandError if this release does not understand the command, because a member that
+        skipped it would differ from its peers from then on.
         """
         request = commands.decode(command, self.command_version)
         self._index = index
@@ -129,7 +130,7 @@ class StoreStateMachine:
         return snapshots.read(chunks)
 
     def take(self, contents: snapshots.Contents) -> None:
-        """Also moves the watchers over, which go on from where they were.
+        """Replace the state with a snapshot's. Watchers continue from where they were.
 
         Raises CommandError, with the state unchanged, if the cluster is of a newer version.
         """
@@ -217,7 +218,7 @@ class StoreStateMachine:
         return auth.AuthResponse(self.store.revision)
 
     def _authenticate(self, request: auth.AuthenticateRequest) -> int:
-        """Returns the index from which on the token is known."""
+        """Register a login token, and return the log index from which it is known."""
         if not self.auth.enabled:
             raise AuthNotEnabled
         user = self.auth.users.get(request.name)

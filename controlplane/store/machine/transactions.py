@@ -1,8 +1,8 @@
-"""Puts, deletes and transactions (etcd: server/etcdserver/txn/txn.go).
+"""Executes puts, deletes and transactions (etcd: server/etcdserver/txn/txn.go).
 
-A transaction first compares, nested ones included and all on the state before it, which fixes the
-branch taken at each level. Then everything that can fail on those branches is checked, before the
-first change. What is left cannot fail, so a transaction happens wholly or not at all.
+A transaction first evaluates all its compares, including nested ones, on the state before it, which
+fixes the branch taken at each level. Then everything that can fail on those branches is checked,
+before the first change. The rest cannot fail, so a transaction happens completely or not at all.
 """
 
 import operator
@@ -55,9 +55,10 @@ class _Plan(NamedTuple):
 
 
 def put(store: Mvcc, leases: Container[int], request: PutRequest) -> PutResponse:
-    """Carry out a put, without committing. Raises LeaseNotFound and KeyNotFound.
+    """Carry out a put, without committing. Raises LeaseNotFound or KeyNotFound, with nothing
+    changed.
 
-    In this order, unlike in a transaction, as etcd does. Nothing changes either way.
+    As in etcd, the two are checked in this order, which is the opposite of a transaction's.
     """
     _check_lease(leases, request)
     _check_key(store, request)
@@ -115,7 +116,9 @@ def _holds(store: Mvcc, compare: Compare) -> bool:
 
 
 def _operations(plan: _Plan) -> list[Operation]:
-    """Everything that will be done, nested transactions included."""
+    """Return all operations that the plan will carry out, including those of nested
+    transactions.
+    """
     operations: list[Operation] = []
     for request, nested in plan.steps:
         operations += [request] if nested is None else _operations(nested)

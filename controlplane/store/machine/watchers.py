@@ -2,13 +2,13 @@
 
 A watcher is synced when everything up to the store's revision has been handed to it or is pending;
 each new transaction is then offered to it once, as it happens. Otherwise it is unsynced: it holds
-only the revision from which on it has been sent nothing, and reads the history from there when it
-is polled for a batch. A new watcher with an old start revision begins unsynced. A synced one whose
-reader is slow becomes unsynced when its pending events reach a bound, so that a slow reader costs a
-number, not memory. If the history is compacted before it was read, the watch ends with Compacted.
+only the next revision that it needs, and reads the history from there when it is polled. A new
+watcher with an old start revision begins unsynced. A synced watcher becomes unsynced when its
+pending events reach a limit, so that a slow reader costs one number instead of growing memory. If
+the history is compacted before it is read, the watch ends with Compacted.
 
-The reader pulls: `on_ready` says that there is something, `take` hands out a batch. A batch never
-holds a part of a revision.
+The reader pulls: `on_ready` signals that there is something to read, and `take` returns a batch. A
+batch never holds only part of a revision.
 
     watcher = watchers.add(b"a", b"", start_revision=0, ...)   # synced
     store.put(b"a", b"1", 0); watchers.publish(store.commit())
@@ -39,7 +39,7 @@ class Batch(NamedTuple):
 
     events: Sequence[Event]
     revision: int
-    """Everything of interest up to this revision has been handed out."""
+    """The revision up to which all matching events have now been handed out."""
 
 
 @dataclass(slots=True, eq=False)
@@ -50,14 +50,14 @@ class Watcher:
     range_end: bytes
     filters: frozenset[WatchFilter]
     next_revision: int
-    """Events of older revisions are of no interest, or have been handed out or are pending."""
+    """The first revision still needed. Older events are unwanted, handed out or pending."""
     on_ready: Callable[[], None]
-    """Called when `take` will hand out something that it would not have before."""
+    """Called when `take` has something new to return."""
     prev_kv: bool = True
-    """Events are handed out with what was there before."""
+    """Whether events include the key's previous record."""
     synced: bool = False
     pending: list[Sequence[Event]] = field(default_factory=list)
-    """One element for each transaction; shared with the other watchers of the same range."""
+    """The pending events of each transaction, shared with the other watchers of the same range."""
     pending_bytes: int = 0
 
     def wants(self, event: Event) -> bool:
@@ -75,9 +75,9 @@ class Watchers:
         self._max_pending_bytes = max_pending_bytes
         # Groups are ordered, so that the same calls give the same order every time.
         self._by_key: dict[bytes, dict[Watcher, None]] = {}
-        """Synced watchers of one key."""
+        """The synced watchers of single keys, by key."""
         self._by_range: dict[tuple[bytes, bytes], dict[Watcher, None]] = {}
-        """Synced watchers of a range."""
+        """The synced watchers of key ranges, by range."""
         self._all: dict[Watcher, None] = {}
 
     def __len__(self) -> int:
@@ -93,9 +93,10 @@ class Watchers:
         on_ready: Callable[[], None],
         prev_kv: bool = True,
     ) -> Watcher:
-        """Watch from `start_revision` on; 0 means from now, and a future one waits for it.
+        """Add a watcher from `start_revision` on. 0 means from now, and a future revision is waited
+        for.
 
-        Raises EmptyWatchRange. A compacted start revision shows in `take`.
+        Raises EmptyWatchRange. A compacted start revision is reported by `take`.
         """
         if range_end and range_end != NO_END and key >= range_end:
             raise errors.EmptyWatchRange
@@ -129,10 +130,10 @@ class Watchers:
                 self._offer(inside, watchers)
 
     def take(self, watcher: Watcher) -> Batch | None:
-        """The next batch, None if there is none now.
+        """Return the watcher's next batch, or None if there is none now.
 
-        While a watcher is unsynced a batch may be without events, which says how far it has come.
-        Raises Compacted, after which the watcher must be removed.
+        An unsynced watcher may get a batch without events, which reports its progress. Raises
+        Compacted, after which the watcher must be removed.
         """
         if watcher.pending:
             events = _joined(watcher.pending)
@@ -145,13 +146,14 @@ class Watchers:
         return self._catch_up(watcher)
 
     def has_more(self, watcher: Watcher) -> bool:
-        """Whether `take` has something to say."""
+        """Whether `take` would return a batch."""
         return bool(watcher.pending) or not watcher.synced
 
     def rewind(self, revision: int) -> None:
-        """The store is about to be replaced by a later state of itself; it is at `revision` now.
+        """Unsync all watchers at `revision`, because a snapshot is about to replace the store.
 
-        What happened in between was never published, so every watcher reads it from the history.
+        The changes in between were never published, so every watcher must read them from the
+        history.
         """
         for watcher in self._all:
             if watcher.synced:
@@ -160,9 +162,9 @@ class Watchers:
             watcher.on_ready()
 
     def _offer(self, events: Sequence[Event], watchers: Iterable[Watcher]) -> None:
-        """Offer events of one transaction to all who watch their range.
+        """Offer the events of one transaction to all watchers of their range.
 
-        Almost all of them want the same, so what is handed out is made once for all.
+        Almost all of them want the same events, so the list is built once and shared.
         """
         revision, size = events[0].kv.mod_revision, _size(events)
         bare: Sequence[Event] = ()

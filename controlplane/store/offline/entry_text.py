@@ -1,6 +1,6 @@
-"""An entry of the log in one line: what it asks of the store, without what is kept secret.
+"""Describes a log entry in one line, without revealing secrets.
 
-Values are shown by their size, password and token hashes not at all.
+Values are shown only by their size, and password and token hashes not at all.
 """
 
 from podling.controlplane.raft import configuration_entry
@@ -31,7 +31,7 @@ _SIGNS = {
 
 
 def describe_entry(entry: Entry) -> str:
-    """What the entry says; for bytes that cannot be read, why."""
+    """Return a one-line description of an entry, or the reason why it is unreadable."""
     try:
         if entry.kind is EntryKind.COMMAND:
             return describe_command(commands.decode(command_of(entry.data)))
@@ -112,5 +112,5 @@ def _keys(key: bytes, range_end: bytes) -> str:
 
 
 def _text(data: bytes) -> str:
-    """Printable, on one line, and the same for the same bytes only."""
+    """Escape bytes as printable text on one line, such that different bytes give different text."""
     return repr(data)[2:-1]

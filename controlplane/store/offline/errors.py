@@ -1,5 +1,7 @@
-"""Errors in the arguments of offline commands. The texts are for their user."""
+"""The error of the offline commands, whose message is written for their user."""
 
 
 class OfflineError(Exception):
-    """It cannot be done, and nothing was changed: says why, and what to do."""
+    """An offline operation is impossible, and nothing was changed. The message says why and what to
+    do.
+    """

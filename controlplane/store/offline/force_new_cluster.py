@@ -1,14 +1,14 @@
-"""A cluster of one from one member's data, where the majority of a cluster is lost for good.
+"""Turns one member's data into a cluster of one, after the majority is permanently lost.
 
-One CONFIGURATION entry with this member alone is appended to its log, and everything in the log is
-committed with it. That is one record, which is written completely or not at all: killed at any
-moment, the directory is as before or as after. Cluster and member keep their ids; the others are
-noted as removed, so that none of them can come back and disagree.
+A CONFIGURATION entry with only this member is appended to its log, which commits everything in the
+log. That is a single record, written completely or not at all, so a crash leaves the directory
+either unchanged or done. The cluster and the member keep their IDs. The other members are recorded
+as removed, so that none of them can come back and disagree.
 
-Entries that are not known to be committed are kept. etcd drops them (raft.go, `ForceNewCluster`),
-by the commit index on disk. That index may be behind: it is written with later entries, so what was
-acknowledged last is often beyond it, and dropping would lose it. Keeping an entry that was never
-acknowledged does no harm: its proposer was informed that the outcome is unknown.
+Entries that are not known to be committed are kept. etcd drops those beyond the commit index on
+disk (raft.go, `ForceNewCluster`). But that index is only written along with later entries, so the
+last acknowledged writes are often beyond it, and dropping would lose them. Keeping an entry that
+was never acknowledged does no harm, because its proposer was told that the outcome is unknown.
 """
 
 from dataclasses import dataclass, replace
@@ -29,25 +29,25 @@ from podling.controlplane.wal.segments import Identity
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What would be done to a directory."""
+    """The change of configuration that `carry_out` would make to a data directory."""
 
     path: Path
     identity: Identity
     before: Configuration
     after: Configuration
     commit: int
-    """Entries known to be committed."""
+    """The last index known to be committed."""
     last_index: int
-    """Of the log; what is beyond `commit` is kept and committed."""
+    """The last index of the log. The entries beyond `commit` are kept and committed."""
 
     @property
     def is_done(self) -> bool:
-        """Whether it is a cluster of this member alone already."""
+        """Whether this member is already the only one in its cluster."""
         return self.before.members == self.after.members
 
 
 def plan(disk: Disk, path: Path) -> Plan:
-    """Read the directory, changing nothing. Raises OfflineError."""
+    """Read the directory and return the plan, without changing anything. Raises OfflineError."""
     found = inspect(disk, path)
     if not found.starts or found.identity is None:
         problems = "; ".join(f"{each.path}: {each.what}" for each in found.problems)
@@ -69,7 +69,9 @@ def plan(disk: Disk, path: Path) -> Plan:
 
 
 def carry_out(disk: Disk, decided: Plan) -> None:
-    """Append the entry. Raises DataDirectoryError, and OfflineError if something has changed."""
+    """Append the planned entry. Raises DataDirectoryError, or OfflineError if the log has
+    changed.
+    """
     data_dir = DataDir.open(disk, decided.path, decided.identity)
     try:
         recovered = data_dir.recover(StoredState())
@@ -90,7 +92,7 @@ def carry_out(disk: Disk, decided: Plan) -> None:
 
 
 def _alone(before: Configuration, member_id: int) -> bytes:
-    """What is known of the members, without the others."""
+    """Return the encoded membership with only this member, and all others marked as removed."""
     if not before.context:
         return b""
     try:

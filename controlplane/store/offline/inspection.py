@@ -1,6 +1,7 @@
-"""What a data directory holds: whose it is, its log, its snapshots, and whether it would start.
+"""Inspects a data directory: its owner, its log, its snapshots, and whether a member can start on
+it.
 
-Reads through `Disk` and writes nothing.
+It reads through `Disk` and writes nothing.
 """
 
 from dataclasses import dataclass, field
@@ -32,21 +33,21 @@ _OLDER_REMEDY = "Nothing: a start takes the older snapshot and the log behind it
 
 @dataclass(slots=True)
 class Inspection:
-    """All that is known of a directory."""
+    """The contents and problems found in a data directory."""
 
     path: Path
     format: int | None = None
     identity: Identity | None = None
-    """None if `member.json` cannot be read."""
+    """The cluster and member ID; None if `member.json` cannot be read."""
     log: LogReport = field(default_factory=LogReport)
     snapshots: list[SnapshotReport] = field(default_factory=list)
-    """Newest first."""
+    """The reports on the snapshot files, newest first."""
     problems: list[Problem] = field(default_factory=list)
-    """Those of the log included."""
+    """All problems found, including those of the log."""
 
     @property
     def starts(self) -> bool:
-        """Whether a member would start on it."""
+        """Whether a member can start on this directory."""
         return all(problem.harmless for problem in self.problems)
 
     @property
@@ -57,18 +58,20 @@ class Inspection:
 
     @property
     def is_void(self) -> bool:
-        """Whether the log does not go on from the newest snapshot: a start begins it again."""
+        """Whether the log does not continue from the newest snapshot, so that a start will reset
+        it.
+        """
         return not log_reader.continues(self.log.entries, self.newest)
 
     @property
     def last_index(self) -> int:
-        """Of all entries that a start would find."""
+        """The last index that a starting member would find, in the log or in a snapshot."""
         if self.is_void or not self.log.entries:
             return self.newest.index
         return self.log.entries[-1].index
 
     def configuration(self) -> tuple[int, Configuration] | None:
-        """The newest one, committed or not, and the entry that it is of."""
+        """Return the index and the value of the newest configuration, whether committed or not."""
         in_log = None if self.is_void else self.log.configuration()
         in_snapshot = (self.newest.index, self.newest.configuration)
         if in_log is not None and in_log[0] > in_snapshot[0]:
@@ -77,7 +80,7 @@ class Inspection:
 
 
 def inspect(disk: Disk, path: Path) -> Inspection:
-    """Raises OfflineError if `path` is no data directory, and OSError."""
+    """Inspect a data directory. Raises OfflineError if `path` is not one, and OSError."""
     known = (data_dir.IDENTITY, "wal", "snapshots")
     if not disk.exists(path) or not any(disk.exists(path / name) for name in known):
         raise OfflineError(f"{path} is not the data directory of a member: it has no {known[0]}")
@@ -132,7 +135,9 @@ def _read_snapshots(disk: Disk, found: Inspection) -> None:
 
 
 def _check_complete(found: Inspection) -> None:
-    """Whether the log goes on from the newest readable snapshot to what was committed."""
+    """Record a problem unless the log covers everything from the newest snapshot to the commit
+    index.
+    """
     entries, begun = found.log.entries, found.newest.index
     if not found.log.segments:
         missed = data_dir.needs_log(found.newest)

@@ -1,4 +1,4 @@
-"""An `Inspection` in words, and as values for JSON."""
+"""Formats an `Inspection` as text, and as values for JSON."""
 
 from collections.abc import Iterator
 from dataclasses import asdict
@@ -15,7 +15,7 @@ Wanted = tuple[int, int] | None
 
 
 def lines(found: Inspection, wanted: Wanted) -> Iterator[str]:
-    """The whole report."""
+    """Yield the lines of the whole report, including the `wanted` log entries."""
     yield str(found.path)
     yield f"  identity       {found.identity or 'unknown'}, format {found.format or 'unknown'}"
     state = found.log.hard_state
@@ -39,7 +39,7 @@ def lines(found: Inspection, wanted: Wanted) -> Iterator[str]:
 
 
 def as_json(found: Inspection, wanted: Wanted) -> dict[str, Any]:
-    """Keys as they are named here; members' ids in hexadecimal, as everywhere."""
+    """Return the report as JSON values. Member IDs are in hexadecimal, as everywhere."""
     identity, configuration = found.identity, found.configuration()
     state = found.log.hard_state
     return {

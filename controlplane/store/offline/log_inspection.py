@@ -1,7 +1,7 @@
-"""Reads a log to its end, whatever is wrong with it: says what is wrong, and goes on behind it.
+"""Reads a log to its end however damaged it is, reporting each problem and continuing after it.
 
-A start reads with `wal.log_reader`, which refuses the first damage. The two agree on a log that is
-whole.
+A starting member uses `wal.log_reader` instead, which stops at the first damage. The two agree on
+an intact log.
 """
 
 from bisect import bisect_left
@@ -19,7 +19,7 @@ from podling.controlplane.wal.records import Record, RecordKind
 from podling.controlplane.wal.segments import Identity, Segment
 
 _PROBLEMS_OF_A_FILE = 20
-"""After this many, nothing in a file is worth reading."""
+"""Number of problems after which the rest of a file is skipped."""
 _WRITTEN_REMEDY = (
     "If the member runs, it may be writing there now: inspect again. Otherwise nothing: the next "
     "start cuts it off. It was never acknowledged"
@@ -28,46 +28,48 @@ _WRITTEN_REMEDY = (
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """Something is not as it was written."""
+    """One defect found in a data directory, with its location and its remedy."""
 
     path: Path
     offset: int | None
     what: str
     remedy: str
     harmless: bool = False
-    """Whether a start goes on over it."""
+    """Whether the member can start despite this problem."""
 
 
 @dataclass(slots=True)
 class SegmentReport:
-    """One file of the log."""
+    """A summary of one segment file of the log."""
 
     segment: Segment
     size: int = 0
     records: int = 0
     formats: set[int] = field(default_factory=set)
-    """Versions of the records."""
+    """The format versions of the segment's records."""
     first_index: int = 0
-    """Of the entries in it; 0 if it has none."""
+    """The first entry index in the segment; 0 if it has no entries."""
     last_index: int = 0
     end: int = 0
-    """Offset behind the last record."""
+    """The offset after the last record."""
 
 
 @dataclass(slots=True)
 class LogReport:
-    """What the log says, as far as it can be read."""
+    """The contents and problems of a log, as far as it can be read."""
 
     segments: list[SegmentReport] = field(default_factory=list)
     identity: Identity | None = None
-    """As the segments say."""
+    """The cluster and member ID that the segments name."""
     hard_state: HardState = field(default_factory=HardState)
     entries: list[Entry] = field(default_factory=list)
-    """In the order of their indexes; there are gaps where the log is damaged."""
+    """The entries in index order, with gaps where the log is damaged."""
     problems: list[Problem] = field(default_factory=list)
 
     def configuration(self) -> tuple[int, Configuration] | None:
-        """The newest one in the log, committed or not, and the index of its entry."""
+        """Return the index and the value of the newest configuration in the log, whether committed
+        or not.
+        """
         for entry in reversed(self.entries):
             if entry.kind is EntryKind.CONFIGURATION:
                 try:
@@ -83,13 +85,13 @@ def inspect_log(disk: Disk, directory: Path) -> LogReport:
 
 
 class _Walk:
-    """The way through the segments of one log."""
+    """One pass through the segments of a log, which collects the report."""
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
         self._report = LogReport()
         self._checksum: int | None = None
-        """Of the record before; None where that is not known."""
+        """The checksum of the previous record; None if it is unknown."""
         self._at = SegmentReport(Segment(Path(), 0, 0))
 
     def read(self, directory: Path) -> LogReport:

@@ -1,6 +1,6 @@
-"""A saved snapshot from the files of members that are stopped; that takes no quorum.
+"""Builds a saved snapshot from the data directories of stopped members, which needs no quorum.
 
-The whole log is applied, also what is not known to be committed (see `force_new_cluster`).
+The whole log is applied, including entries not known to be committed (see `force_new_cluster`).
 """
 
 import hashlib
@@ -20,7 +20,9 @@ from podling.controlplane.wal.disk import Disk
 
 
 def save(disk: Disk, directories: Iterable[Path], path: Path) -> None:
-    """Of the member whose log is most up-to-date. Raises OfflineError and DataDirectoryError."""
+    """Save the state of the member with the most up-to-date log. Raises OfflineError,
+    DataDirectoryError.
+    """
     with ExitStack() as stack:
         logs = []
         for directory in directories:
@@ -39,7 +41,9 @@ def save(disk: Disk, directories: Iterable[Path], path: Path) -> None:
 
 
 def _last_entry(log: Recovered) -> tuple[int, int]:
-    """Raft paper, section 5.4.1."""
+    """Return the (term, index) by which logs are compared for being up to date (Raft paper,
+    5.4.1).
+    """
     last = log.stored.entries[-1] if log.stored.entries else log.stored.snapshot
     return last.term, last.index
 

@@ -1,8 +1,8 @@
-"""A new data directory from a saved snapshot: a new cluster, with new ids, that begins with it.
+"""Restores a saved snapshot into a new data directory, as a member of a new cluster with new IDs.
 
-Every member is restored from the same file, each into a directory of its own, with the same list
-of members. Their ids are derived from that list and the token, so all agree, and no member of the
-former cluster can be taken for a member of the new one.
+Every member is restored from the same file, into its own directory, with the same list of members.
+The IDs are derived from that list and the token, so all members agree on them, and no member of the
+former cluster can be mistaken for a member of the new one.
 """
 
 from collections.abc import Mapping, Sequence
@@ -24,12 +24,12 @@ from podling.controlplane.wal.segments import Identity
 from podling.controlplane.wal.snapshot_file import SnapshotPart
 
 _FIRST_TERM = 1
-"""Of the one entry that everything restored counts as."""
+"""The term of the single entry that the restored state counts as."""
 
 
 @dataclass(frozen=True, slots=True)
 class RestoreRequest:
-    """What to restore, and as which member of which cluster."""
+    """The snapshot to restore, and the member and cluster to restore it as."""
 
     snapshot: Path
     data_dir: Path
@@ -38,17 +38,17 @@ class RestoreRequest:
     """Peer URLs of all members by name."""
     token: str
     peer_urls: Sequence[str]
-    """Of this member; the same as in `cluster`."""
+    """This member's peer URLs, which must equal its entry in `cluster`."""
     check_hash: bool = True
     bump_revision: int = 0
-    """Added to the revision, so that no client sees one twice."""
+    """The amount added to the revision, so that no client sees the same revision twice."""
     mark_compacted: bool = False
-    """Let every watch and cache start over, by compacting at the new revision."""
+    """Whether to compact at the new revision, which makes every watch and cache start over."""
 
 
 @dataclass(frozen=True, slots=True)
 class Restored:
-    """What was made."""
+    """The identity, revision and key count of a restored data directory."""
 
     identity: Identity
     revision: int
@@ -56,7 +56,7 @@ class Restored:
 
 
 def restore(disk: Disk, request: RestoreRequest) -> Restored:
-    """Make the directory, or nothing. Raises OfflineError."""
+    """Create the restored data directory, completely or not at all. Raises OfflineError."""
     _check(disk, request)
     machine = _state(disk, request)
     members = {
@@ -97,7 +97,7 @@ def _check(disk: Disk, request: RestoreRequest) -> None:
 
 
 def _state(disk: Disk, request: RestoreRequest) -> StoreStateMachine:
-    """The state as the new cluster begins with it."""
+    """Load the snapshot, and return the state that the new cluster starts with."""
     machine = StoreStateMachine(lambda: 0.0, max_pending_bytes=0)
     saved_snapshot.load(
         disk,
@@ -114,7 +114,7 @@ def _state(disk: Disk, request: RestoreRequest) -> StoreStateMachine:
 
 
 def _clear(disk: Disk, part: Path) -> None:
-    """Remove what a restore left that did not come to its end."""
+    """Remove whatever an interrupted restore left behind."""
     for directory in (part, part / "wal", part / "snapshots"):
         if not disk.exists(directory):
             continue

@@ -1,7 +1,8 @@
-"""The file that `snapshot save` writes: the state as one member has it, then its SHA-256.
+"""The file that `snapshot save` writes: one member's state, followed by its SHA-256.
 
-As etcd's: Maintenance.Snapshot streams both, and the file is what was streamed. The state is that
-of `machine.snapshots`; a file of etcd itself, which is a bbolt database, is refused.
+As in etcd, Maintenance.Snapshot streams both, and the file is exactly what was streamed. The state
+is in the format of `machine.snapshots`. A file from etcd itself, which is a bbolt database, is
+refused.
 """
 
 import contextlib
@@ -25,28 +26,30 @@ _PIECE = 256 * 1024
 
 @dataclass(frozen=True, slots=True)
 class SnapshotStatus:
-    """What `snapshot status` reports, in etcd's terms."""
+    """The figures that `snapshot status` reports, under etcd's names."""
 
     hash: int
     """First four bytes of the SHA-256 of the state."""
     revision: int
     total_key: int
-    """Keys as of `revision`."""
+    """The number of keys as of `revision`."""
     total_size: int
-    """Bytes of the file."""
+    """The size of the file in bytes."""
 
 
 class SnapshotWriter(PartFile):
-    """Writes what is streamed beside its place, checks it, and puts it there."""
+    """Writes a streamed snapshot to a temporary file, verifies it, and renames it into place."""
 
     def __init__(self, disk: Disk, path: Path) -> None:
-        """Raises OfflineError if something is there already."""
+        """Raises OfflineError if `path` already exists."""
         if disk.exists(path):
             raise OfflineError(f"{path} exists; remove it, or save to another file")
         super().__init__(disk, path)
 
     def finish(self) -> None:
-        """Make it durable under its name; raises OfflineError if the hash does not match."""
+        """Sync the file, verify its hash and give it its final name. Raises OfflineError on a
+        mismatch.
+        """
         if not self.size:
             raise OfflineError("there is nothing in it")
         self.sync()
@@ -72,7 +75,7 @@ def read_state(disk: Disk, path: Path) -> Iterator[bytes]:
 
 
 def _split(disk: Disk, path: Path) -> Iterator[tuple[bytes, bytes]]:
-    """The pieces before the hash; with each, what is held back as it may be the hash."""
+    """Yield each chunk of state with the trailing bytes held back so far, which may be the hash."""
     held = b""
     for chunk in disk.read_chunks(path, _PIECE):
         held += chunk
@@ -83,9 +86,9 @@ def _split(disk: Disk, path: Path) -> Iterator[tuple[bytes, bytes]]:
 def load(
     disk: Disk, path: Path, read: Callable[[Iterable[bytes]], T], *, check_hash: bool = True
 ) -> T:
-    """What `read` makes of the pieces of state in the file. Raises OfflineError.
+    """Pass the file's chunks of state to `read`, and return its result. Raises OfflineError.
 
-    Without `check_hash` it may be a state alone, with no hash behind it.
+    Without `check_hash`, the file may be a bare state with no hash after it.
     """
     if not disk.exists(path):
         raise OfflineError(f"{path} does not exist")
@@ -111,7 +114,9 @@ def hash_state(disk: Disk, path: Path) -> tuple[bytes, int]:
 
 
 def status(disk: Disk, path: Path) -> SnapshotStatus:
-    """Raises OfflineError if the file is damaged in any way."""
+    """Return the status of a saved snapshot. Raises OfflineError if the file is damaged in any
+    way.
+    """
     summary = summarise(load(disk, path, snapshots.read))
     digest, size = hash_state(disk, path)
     return SnapshotStatus(int.from_bytes(digest[:4], "big"), summary.revision, summary.keys, size)

@@ -15,12 +15,12 @@ from podling.controlplane.wal.errors import Damaged
 
 @dataclass(frozen=True, slots=True)
 class StateSummary:
-    """The store in a snapshot, counted."""
+    """The revisions and object counts of the store in a snapshot."""
 
     revision: int
     compact_revision: int
     keys: int
-    """As of `revision`."""
+    """The number of keys as of `revision`."""
     leases: int
     users: int
     roles: int
@@ -29,16 +29,16 @@ class StateSummary:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotReport:
-    """One snapshot file."""
+    """The result of inspecting one snapshot file."""
 
     path: Path
     size: int
     meta: SnapshotMeta | None
-    """None if not even that can be read."""
+    """The snapshot's metadata; None if even that is unreadable."""
     state: StateSummary | None
-    """None if it cannot be read, or if there is none: the cluster begins there."""
+    """The summary of the state; None if it is unreadable, or for the empty snapshot at index 0."""
     damage: str = ""
-    """What is wrong with it, with the offset; empty if all checks hold."""
+    """A description of the damage, with its offset; empty if all checks pass."""
     offset: int | None = None
 
 
@@ -75,5 +75,5 @@ def summarise(contents: Contents) -> StateSummary:
 
 
 def whole(reports: Iterable[SnapshotReport]) -> list[SnapshotReport]:
-    """Those that can be read."""
+    """Return the reports of the snapshots that are intact."""
     return [report for report in reports if not report.damage and report.meta is not None]

@@ -419,7 +419,7 @@ async def test_a_pod_that_cannot_be_decided_about_does_not_stop_the_others(
     async with scheduling_with(client):
         await bound(client, plain="n1")
         assert (await reported(client, "FailedScheduling"))[0].startswith("cannot decide: ")
-    assert "cannot decide about default/strange" in caplog.text
+    assert "cannot schedule default/strange" in caplog.text
 
 
 WORD = node_affinity("required", {"nodeSelectorTerms": [

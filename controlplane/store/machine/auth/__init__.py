@@ -1,5 +1,5 @@
-"""Who may do what: users, roles and ranges of keys (etcd: server/auth).
+"""The replicated authorization state: users, roles and key ranges (etcd: server/auth).
 
-What may live here: the part of it that is replicated, and the tokens that a member knows. Pure, as
-everything of the machine; passwords are hashed before they get here.
+The tokens that a member knows are here too. Like the rest of the machine, this package is pure;
+passwords are hashed before they get here.
 """

@@ -1,4 +1,4 @@
-"""Users, roles and the state of the auth store as they stand in snapshots.
+"""Encodes users, roles and the auth store's state for snapshots.
 
 state = enabled:number revision:number
 user  = name:text password_hash:bytes no_password:number roles:number (role:text)*
@@ -18,7 +18,7 @@ def encode_state(auth: AuthStore) -> bytes:
 
 
 def decode_state(data: bytes) -> tuple[bool, int]:
-    """(enabled, revision). This and the following raise struct.error and ValueError on damage."""
+    """Decode (enabled, revision). Like the other decoders, it raises struct.error or ValueError."""
     enabled, revision = _Reader(data).take(bool, int)
     return enabled, revision
 
@@ -52,11 +52,11 @@ class _Reader:
         self._at = 0
 
     def each(self, count: int) -> Iterator[str]:
-        """Read that number of strings. One by one, since a damaged count may be any number."""
+        """Read `count` strings lazily, since a damaged count may be huge."""
         return (self.take(str)[0] for _ in range(count))
 
     def take(self, *kinds: type) -> list[Any]:
-        """The next values, of these kinds."""
+        """Read the next values, one of each of these types."""
         values = []
         for kind in kinds:
             value, self._at = fields.read(self._data, self._at, kind)

@@ -1,12 +1,12 @@
-"""Users, roles and whether they matter (etcd: server/auth/store.go).
+"""The auth store: users, roles and whether authentication is enabled (etcd: server/auth/store.go).
 
 Every change raises the auth revision. A request carries the revision at which its user was
-established; one that is older when its turn comes is refused, because what it was allowed then may
-not be what it is allowed now.
+identified, and is refused if that is outdated when it is applied, because the user's permissions
+may have changed.
 
-A user with the role `root` may do everything. The user `root` must have it before
-authentication can be enabled, and keeps it until it is disabled; so there is always a user who
-can disable it.
+A user with the role `root` may do everything. The user `root` must have that role before
+authentication can be enabled, and keeps it until it is disabled, so there is always a user who can
+disable it.
 """
 
 from collections.abc import Callable, Sequence
@@ -30,20 +30,22 @@ ROOT_PERMISSION = Permission(PermissionType.READWRITE, b"", NO_END)
 class User(NamedTuple):
     name: str
     password_hash: bytes = b""
-    """Empty: no password fits."""
+    """The bcrypt hash of the password. If it is empty, no password matches."""
     no_password: bool = False
     roles: tuple[str, ...] = ()
-    """Sorted."""
+    """The names of the user's roles, sorted."""
 
 
 class Role(NamedTuple):
     name: str
     permissions: tuple[Permission, ...] = ()
-    """Sorted by range, each range once."""
+    """The role's permissions, sorted by key range, with each range at most once."""
 
 
 class AuthStore:
-    """All of it. Each method that changes something raises StoreError with nothing changed."""
+    """All users and roles. A method that cannot make its change raises StoreError and changes
+    nothing.
+    """
 
     def __init__(self) -> None:
         self.enabled = False
@@ -51,7 +53,7 @@ class AuthStore:
         self.users: dict[str, User] = {}
         self.roles: dict[str, Role] = {}
         self._granted: dict[str, tuple[KeyRanges, KeyRanges]] = {}
-        """(what may be read, what may be written) of users that have made requests."""
+        """A cache of the (readable, writable) key ranges of the users that have made requests."""
         self._changes: dict[type, Callable[[Any], None]] = {
             rq.AuthEnableRequest: self._enable,
             rq.AuthDisableRequest: self._disable,
@@ -67,38 +69,40 @@ class AuthStore:
         }
 
     def change(self, request: rq.AuthChange) -> None:
-        """Carry out a change. Raises what etcd refuses it with."""
+        """Apply a change of users, roles or the auth setting. Raises the same errors as etcd."""
         self._changes[type(request)](request)
         self._granted.clear()
 
     @property
     def pristine(self) -> bool:
-        """Whether nothing was ever changed."""
+        """Whether the auth store has never been changed."""
         return not self.enabled and self.revision == FIRST_REVISION
 
     def load(
         self, enabled: bool, revision: int, users: Sequence[User], roles: Sequence[Role]
     ) -> None:
-        """Replace everything."""
+        """Replace all users, roles and settings, as when restoring a snapshot."""
         self.enabled, self.revision = enabled, revision
         self.users = {user.name: user for user in users}
         self.roles = {role.name: role for role in roles}
         self._granted.clear()
 
     def user(self, name: str) -> User:
-        """Raises UserNotFound."""
+        """Return the user with this name. Raises UserNotFound."""
         if name not in self.users:
             raise errors.UserNotFound
         return self.users[name]
 
     def permissions(self, role: str) -> Sequence[Permission]:
-        """Raises RoleNotFound."""
+        """Return a role's permissions. Raises RoleNotFound."""
         if role not in self.roles:
             raise errors.RoleNotFound
         return (ROOT_PERMISSION,) if role == ROOT else self.roles[role].permissions
 
     def root(self) -> Identity | None:
-        """As whom the members themselves act; None while it does not matter."""
+        """Return the identity with which members themselves act; None while authentication is
+        disabled.
+        """
         return Identity(ROOT, self.revision) if self.enabled else None
 
     # Checks. All of them pass while authentication is not enabled.
@@ -109,7 +113,7 @@ class AuthStore:
             raise errors.UserEmpty
 
     def check_admin(self, who: Identity | None) -> None:
-        """Only those with the role root. Raises UserEmpty, UserNotFound and PermissionDenied."""
+        """Require a user with the role root. Raises UserEmpty, UserNotFound or PermissionDenied."""
         if not self.enabled:
             return
         if who is None or not who.user:
@@ -118,17 +122,21 @@ class AuthStore:
             raise errors.PermissionDenied
 
     def check_read(self, who: Identity | None, key: bytes, range_end: bytes = b"") -> None:
-        """Raises UserEmpty, AuthOldRevision and PermissionDenied."""
+        """Require permission to read a range. Raises UserEmpty, AuthOldRevision or
+        PermissionDenied.
+        """
         if self.enabled and not self._ranges(who)[0].covers(key, range_end):
             raise errors.PermissionDenied
 
     def check_write(self, who: Identity | None, key: bytes, range_end: bytes = b"") -> None:
-        """Raises UserEmpty, AuthOldRevision and PermissionDenied."""
+        """Require permission to write a range. Raises UserEmpty, AuthOldRevision or
+        PermissionDenied.
+        """
         if self.enabled and not self._ranges(who)[1].covers(key, range_end):
             raise errors.PermissionDenied
 
     def check_current(self, who: Identity | None) -> None:
-        """Raises AuthOldRevision if users or roles have changed since `who` was established."""
+        """Raise AuthOldRevision if users or roles have changed since `who` was identified."""
         if self.enabled and who is not None and who.auth_revision < self.revision:
             raise errors.AuthOldRevision
 

@@ -1,8 +1,8 @@
-"""What a request needs (etcd: server/etcdserver/apply/apply_auth.go).
+"""Checks the permissions that a request needs (etcd: server/etcdserver/apply/apply_auth.go).
 
-Checked before a request is carried out: by the receiving member for reads, by every member alike
-for what is replicated. A transaction needs everything that its compares and both its branches
-name, whichever is taken, so that its refusal reveals nothing about keys that may not be read.
+The check runs before a request is carried out: on the receiving member for reads, and on every
+member for replicated commands. A transaction needs permission for everything in its compares and in
+both branches, whichever is taken, so that a refusal reveals nothing about unreadable keys.
 """
 
 from collections.abc import Collection
@@ -16,7 +16,8 @@ from podling.controlplane.store.machine.leases import Leases
 
 
 def check(auth: AuthStore, leases: Leases, who: Identity | None, request: object) -> None:
-    """Raise unless `who` may ask for `request`, a replicated command or a transaction's part.
+    """Raise unless `who` may make `request`, which is a replicated command or part of a
+    transaction.
 
     Raises UserEmpty, UserNotFound, PermissionDenied and AuthOldRevision.
     """
@@ -47,7 +48,7 @@ def check(auth: AuthStore, leases: Leases, who: Identity | None, request: object
 def check_lease_writable(
     auth: AuthStore, leases: Leases, who: Identity | None, lease_id: int
 ) -> None:
-    """Only who may write all keys of a lease may decide when it ends.
+    """Require permission to write all keys of a lease, as is needed to decide when it ends.
 
     Raises UserEmpty, PermissionDenied and AuthOldRevision.
     """
@@ -59,7 +60,9 @@ def check_lease_writable(
 def check_lease_readable(
     auth: AuthStore, leases: Leases, who: Identity | None, lease_id: int
 ) -> None:
-    """Listing a lease's keys requires permission to read all of them. Raises as above."""
+    """Require permission to read all keys of a lease, as is needed to list them. Raises as
+    above.
+    """
     auth.check_authenticated(who)
     for key in _keys(auth, leases, who, lease_id):
         auth.check_read(who, key)
@@ -79,7 +82,7 @@ def _check_put(
 def _keys(
     auth: AuthStore, leases: Leases, who: Identity | None, lease_id: int
 ) -> Collection[bytes]:
-    """The keys of a lease that `who` must have permissions for: none, if an administrator.
+    """Return the keys of a lease for which `who` needs permissions; none for an administrator.
 
     Raises AuthOldRevision.
     """

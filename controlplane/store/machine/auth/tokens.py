@@ -1,11 +1,12 @@
-"""The tokens that a member knows (etcd: server/auth/simple_token.go).
+"""The simple tokens that a member knows (etcd: server/auth/simple_token.go).
 
-A token is `secret.index`. The member that checked the password draws the secret; only its hash is
-replicated, so that no file holds anything to log in with. `index` is that of the log entry from
-which on members know the token: one that is shown a later one is behind, and has to catch up
-first. When a token ends is not replicated: each member counts from when it saw it last. Tokens are
-in no snapshot, and a member that restarts knows none: those that its log gives out once more may
-have ended long ago. A client whose token is not known logs in again.
+A token is `secret.index`. The member that checked the password generates the secret, and only its
+hash is replicated, so no file holds anything that can be used to log in. `index` is the log entry
+that registers the token, so a member that is shown a later index knows that it must catch up first.
+
+Expiry is not replicated: each member counts from when it last saw the token. Tokens are in no
+snapshot, and a restarted member knows none, since those in its replayed log may have expired long
+ago. A client whose token is unknown logs in again.
 """
 
 import hashlib
@@ -15,17 +16,17 @@ TTL = 300.0
 
 
 def hash_of(secret: str) -> bytes:
-    """What is replicated in place of the secret."""
+    """Return the hash that is replicated instead of a token's secret."""
     return hashlib.sha256(secret.encode()).digest()
 
 
 def issue(secret: str, index: int) -> str:
-    """The token to give out, if the entry at `index` made it known."""
+    """Return the token for a secret that the log entry at `index` has registered."""
     return f"{secret}.{index}"
 
 
 def parse(token: str) -> tuple[str, int]:
-    """(secret, index). Raises ValueError if it is not the form of a token."""
+    """Split a token into (secret, index). Raises ValueError if it is malformed."""
     secret, dot, index = token.partition(".")
     if not dot or not index.isascii() or not index.isdigit():
         raise ValueError("not the form of a token")
@@ -33,30 +34,36 @@ def parse(token: str) -> tuple[str, int]:
 
 
 class Tokens:
-    """By the hashes of their secrets; `now` is always seconds of one monotonic clock."""
+    """The known tokens, by the hashes of their secrets. `now` is in seconds on one monotonic
+    clock.
+    """
 
     def __init__(self, ttl: float = TTL) -> None:
         self._ttl = ttl
         self._known: dict[bytes, tuple[str, float]] = {}
-        """User and deadline, the next to end about first."""
+        """Each token's user and deadline, roughly in order of expiry."""
         self._last_old = 0
-        """Tokens of log entries up to this one are not to be known."""
+        """Tokens issued by log entries up to this index are ignored."""
 
     def __len__(self) -> int:
         return len(self._known)
 
     def add(self, token_hash: bytes, user: str, index: int, now: float) -> None:
-        """Know a token, which the log entry at `index` gives out."""
+        """Register a token that the log entry at `index` issues."""
         if index > self._last_old:
             self._known[token_hash] = (user, now + self._ttl)
 
     def forget_up_to(self, index: int) -> None:
-        """Know no token of an entry that was in the log when this member started."""
+        """Forget all tokens, and ignore those of entries up to `index`, which predate this member's
+        start.
+        """
         self._last_old = index
         self.clear()
 
     def user_of(self, secret: str, now: float) -> str | None:
-        """Whose token it is, which is good for a whole time-to-live again; None if unknown."""
+        """Return the token's user and restart its TTL, or return None if it is unknown or
+        expired.
+        """
         token_hash = hash_of(secret)
         user, deadline = self._known.pop(token_hash, ("", 0.0))
         if deadline <= now:
@@ -65,7 +72,7 @@ class Tokens:
         return user
 
     def expire(self, now: float) -> None:
-        """Forget those whose time is up."""
+        """Forget the tokens that have expired."""
         for token_hash, (_, deadline) in tuple(self._known.items()):
             if deadline > now:
                 return
