@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import ssl
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from concurrent.futures import Executor
 from functools import partial
 from typing import BinaryIO, Final
@@ -38,6 +38,7 @@ class Puller:
         executor: Executor,
         settings: RegistrySettings = RegistrySettings(),  # noqa: B008 - frozen
         timeout: float = 60.0,
+        on_download: Callable[[Collection[Descriptor]], None] = lambda _: None,
     ) -> None:
         """`executor` unpacks layers, which takes seconds. `timeout`: seconds without a byte."""
         self.settings = settings
@@ -45,6 +46,7 @@ class Puller:
         self._executor = executor
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=10.0, sock_read=timeout)
         self._slots = asyncio.Semaphore(PARALLEL)
+        self._on_download = on_download
         self._tls: ssl.SSLContext | None = None
 
     async def pull(self, reference: Reference, credentials: Credentials = Credentials()) -> Image:  # noqa: B008 - frozen
@@ -123,6 +125,7 @@ class Puller:
         return found
 
     async def _download_all(self, registry: Registry, blobs: Collection[Descriptor]) -> None:
+        self._on_download(blobs)
         try:
             async with asyncio.TaskGroup() as downloads:
                 for blob in blobs:

@@ -15,7 +15,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from podling.node.images.descriptors import InvalidImage
+from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import INGEST, ImageStore
 from podling.node.images.references import Reference
 
@@ -52,6 +52,15 @@ async def commit(store: ImageStore, digest: str, file: BinaryIO) -> None:
         raise InvalidImage(f"the blob {digest} has the digest {found}")
     blob.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
     path.replace(blob)
+
+
+def downloaded(store: ImageStore, blob: Descriptor) -> int:
+    """Return how many bytes of the blob are on disk, whichever pull is fetching it."""
+    path = store.blob(blob.digest)
+    try:
+        return (store.folder / INGEST / path.name).stat().st_size
+    except FileNotFoundError:
+        return blob.size if path.exists() else 0
 
 
 def found_mark(store: ImageStore, reference: Reference) -> Path:

@@ -18,53 +18,126 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 
 @click.command()
 @click.option(
-    "--etcd-servers", required=True, help="URLs of the members of an etcd, or of `podling store`."
+    "--etcd-servers",
+    required=True,
+    metavar="URL,...",
+    help="Comma-separated client URLs of etcd or of `podling store`.",
 )
-@click.option("--etcd-cafile", default="", help="Authority of etcd's certificates, PEM.")
-@click.option("--etcd-certfile", default="", help="Certificate to show to etcd.")
-@click.option("--etcd-keyfile", default="", help="Its key.")
 @click.option(
-    "--etcd-compaction-interval", default="5m", show_default=True, help="History kept; 0: all."
+    "--etcd-cafile",
+    default="",
+    metavar="FILE",
+    help="CA bundle that verifies the etcd servers (default: system trust store).",
 )
-@click.option("--bind-address", default="127.0.0.1", show_default=True, help="Where to listen.")
-@click.option("--secure-port", default=6443, show_default=True, help="HTTPS; there is no other.")
 @click.option(
-    "--advertise-address", default="", help="Where the cluster finds it; --bind-address if not set."
+    "--etcd-certfile",
+    default="",
+    metavar="FILE",
+    help="Client certificate to present to etcd (default: none).",
 )
-@click.option("--tls-cert-file", default="", help="Certificate of the server; else one is made.")
-@click.option("--tls-private-key-file", default="", help="Its key.")
+@click.option("--etcd-keyfile", default="", metavar="FILE", help="Private key of --etcd-certfile.")
 @click.option(
-    "--client-ca-file", default="", help="Authority of the users' certificates; else one is made."
+    "--etcd-compaction-interval",
+    default="5m",
+    show_default=True,
+    metavar="DURATION",
+    help="How much history to keep in etcd before it is compacted; 0 keeps all of it.",
+)
+@click.option(
+    "--bind-address",
+    default="127.0.0.1",
+    show_default=True,
+    metavar="ADDRESS",
+    help="IP address to listen on.",
+)
+@click.option(
+    "--secure-port",
+    default=6443,
+    show_default=True,
+    metavar="PORT",
+    help="Port on which to serve HTTPS. Plain HTTP is never served.",
+)
+@click.option(
+    "--advertise-address",
+    default="",
+    metavar="ADDRESS",
+    help="IP address to publish as an endpoint of the Service `kubernetes` (default: "
+    "--bind-address).",
+)
+@click.option(
+    "--tls-cert-file",
+    default="",
+    metavar="FILE",
+    help="Serving certificate (default: generated in --cert-dir).",
+)
+@click.option(
+    "--tls-private-key-file", default="", metavar="FILE", help="Private key of --tls-cert-file."
+)
+@click.option(
+    "--client-ca-file",
+    default="",
+    metavar="FILE",
+    help="CA bundle that verifies client certificates (default: a CA generated in --cert-dir).",
 )
 @click.option(
     "--cert-dir",
     default="apiserver.podling",
     show_default=True,
-    help="Folder of what is made, with a kubeconfig for the administrator.",
+    metavar="DIRECTORY",
+    help="Directory for generated certificates and keys, and for the administrator's kubeconfig.",
 )
-@click.option("--kubelet-certificate-authority", default="", help="Of the node agents.")
-@click.option("--kubelet-client-certificate", default="", help="To show to node agents.")
-@click.option("--kubelet-client-key", default="", help="Its key.")
 @click.option(
-    "--service-cluster-ip-range", default="10.0.0.0/24", show_default=True, help="Of Services."
+    "--kubelet-certificate-authority",
+    default="",
+    metavar="FILE",
+    help="CA bundle that verifies the serving certificates of kubelets.",
 )
-@click.option("--event-ttl", default="1h", show_default=True, help="How long Events are kept.")
+@click.option(
+    "--kubelet-client-certificate",
+    default="",
+    metavar="FILE",
+    help="Client certificate to present to kubelets, for logs and exec.",
+)
+@click.option(
+    "--kubelet-client-key",
+    default="",
+    metavar="FILE",
+    help="Private key of --kubelet-client-certificate.",
+)
+@click.option(
+    "--service-cluster-ip-range",
+    default="10.0.0.0/24",
+    show_default=True,
+    metavar="CIDR",
+    help="Range from which Services get their cluster IPs.",
+)
+@click.option(
+    "--event-ttl",
+    default="1h",
+    show_default=True,
+    metavar="DURATION",
+    help="How long Events are kept.",
+)
 @click.option(
     "--default-not-ready-toleration-seconds",
     default=300,
     show_default=True,
-    help="How long pods stay on a node that is not ready.",
+    metavar="SECONDS",
+    help="How long a pod without its own toleration stays on a node that is not Ready.",
 )
 @click.option(
     "--default-unreachable-toleration-seconds",
     default=300,
     show_default=True,
-    help="How long pods stay on a node that is unreachable.",
+    metavar="SECONDS",
+    help="How long a pod without its own toleration stays on a node that is unreachable.",
 )
 @click.option(
     "--disable-admission-plugins",
     default="",
-    help="Left out, with commas between: ServiceAccount, where no controllers make accounts.",
+    metavar="LIST",
+    help="Comma-separated admission plugins to turn off. Turn off ServiceAccount if no "
+    "controller creates ServiceAccounts.",
 )
 @authentication_options
 def apiserver(**values: Any) -> None:

@@ -10,8 +10,9 @@ from podling.admin.backups import archive, schedule
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import Administration
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import local_cluster, say
+from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, duration
+from podling.cli.progress import progress, say
 from podling.cluster import cluster_file, roster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
@@ -23,10 +24,18 @@ from podling.cluster.waiting import Deadline
 @directory
 @click.argument("path", required=False, type=click.Path(path_type=Path))
 @click.option(
-    "--every", type=duration, help="Now and from now on, into the folder PATH; 0: no more."
+    "--every",
+    type=duration,
+    help="Back up now, and then at this interval, such as 6h, into the directory PATH; 0 ends "
+    "the schedule.",
 )
 @click.option(
-    "--keep", type=click.IntRange(1), default=14, show_default=True, help="Of the scheduled ones."
+    "--keep",
+    type=click.IntRange(1),
+    default=14,
+    show_default=True,
+    metavar="N",
+    help="With --every, the number of scheduled backups to keep.",
 )
 @click.option("--scheduled", is_flag=True, hidden=True)
 @click.pass_obj
@@ -73,7 +82,7 @@ def _follow(layout: Layout, planned: Schedule) -> None:
 
 
 def _save(layout: Layout, path: Path, planned: Schedule | None = None) -> None:
-    archive.save(layout, path, say, planned)
+    archive.save(layout, path, say, planned, progress)
     click.echo(f"saved {path}")
 
 
@@ -82,7 +91,8 @@ def _save(layout: Layout, path: Path, planned: Schedule | None = None) -> None:
 def restore(layout: Layout, path: Path, spec: ClusterSpec, given: set[str], new_keys: bool) -> None:
     """A command of its own, so that `up` imports the store only when it has a backup to read."""
     say(f"restoring {path}")
-    with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS, say)):
+    deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
+    with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
         former = archive.restore(layout, path, spec, given, new_keys=new_keys)
     if former is not None:
         say(f"warning: no backups are scheduled any more; to go on as before: {former.command()}")

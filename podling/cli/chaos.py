@@ -6,7 +6,8 @@ import click
 
 from podling.aiokit import ids
 from podling.cli.cluster import local_cluster
-from podling.cli.options import directory, duration
+from podling.cli.options import completing, directory, duration
+from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
 from podling.launcher.chaos import links
 from podling.launcher.chaos.links import Fault
@@ -22,11 +23,23 @@ def chaos() -> None:
     """
 
 
+def _targets(layout: Layout) -> list[str]:
+    processes = cluster_file.load(layout.cluster_file).process_names
+    return ["leader", "follower", *dict.fromkeys(map(cluster_file.member_of, processes))]
+
+
 def _command(verb: str, done: str, help_text: str) -> None:
     @chaos.command(verb, help=help_text)
     @directory
-    @click.option("-n", "--namespace", default="default", show_default=True, help="Of a pod.")
-    @click.argument("target")
+    @click.option(
+        "-n",
+        "--namespace",
+        default="default",
+        show_default=True,
+        metavar="NAME",
+        help="Namespace of the pod, if TARGET is pod/NAME.",
+    )
+    @click.argument("target", shell_complete=completing(_targets))
     @click.pass_obj
     def act(layout: Layout, target: str, namespace: str) -> None:
         breaker = Chaos(local_cluster(layout), ids.system_rng())
@@ -40,7 +53,11 @@ _command(
     "killed",
     "Kill TARGET with SIGKILL. It stays down until `podling up`, unless the cluster is supervised.",
 )
-_command("pause", "paused", "Stop TARGET in its tracks: it lives, keeps its sockets, does nothing.")
+_command(
+    "pause",
+    "paused",
+    "Freeze TARGET with SIGSTOP. Its sockets stay open, but it responds to nothing.",
+)
 _command("resume", "resumed", "Resume a paused TARGET; `leader` is the one that was paused.")
 _command("restart", "restarted", "Kill TARGET and start it again.")
 
@@ -48,7 +65,7 @@ _command("restart", "restarted", "Kill TARGET and start it again.")
 @chaos.command()
 @directory
 @click.argument("machines", nargs=-1, required=True)
-@click.option("--one-way", is_flag=True, help="Only what this machine sends is lost.")
+@click.option("--one-way", is_flag=True, help="Drop only the packets that this machine sends.")
 @click.pass_obj
 def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
     """Drop every packet between this machine and MACHINES, until `heal`. Takes root."""
@@ -59,8 +76,20 @@ def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
 @chaos.command()
 @directory
 @click.argument("machines", nargs=-1, required=True)
-@click.option("--by", type=duration, default="100ms", show_default=True, help="In each direction.")
-@click.option("--loss", type=click.FloatRange(0, 100), default=0, help="Per cent of the packets.")
+@click.option(
+    "--by",
+    type=duration,
+    default="100ms",
+    show_default=True,
+    help="Delay to add in each direction.",
+)
+@click.option(
+    "--loss",
+    type=click.FloatRange(0, 100),
+    default=0,
+    metavar="PERCENT",
+    help="Percentage of packets to drop (default: 0).",
+)
 @click.pass_obj
 def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> None:
     """Delay and lose packets between this machine and MACHINES, until `heal`. Takes root."""

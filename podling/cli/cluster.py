@@ -1,5 +1,6 @@
 """`podling up` and `down`: the life of a cluster."""
 
+import os
 import shlex
 from pathlib import Path
 from typing import Any
@@ -11,14 +12,16 @@ from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.lazy_group import load_command
 from podling.cli.options import directory
+from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
-from podling.cluster import cluster_file, reconfiguration, roster, settings
+from podling.cluster import cluster_file, reconfiguration, roster, settings, user_kubeconfig
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.setting_rows import Section
-from podling.launcher import outdated
+from podling.launcher import machine_limits, outdated
 from podling.launcher.local_cluster import LocalCluster
 
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -26,10 +29,6 @@ UNENCRYPTED = (
     "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
     "advertise the address of a VPN, or make the cluster with --network loopback"
 )
-
-
-def say(text: str) -> None:
-    click.echo(text, err=True)
 
 
 def local_cluster(layout: Layout) -> LocalCluster:
@@ -121,6 +120,9 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
 
 
 def announce(layout: Layout, cluster: Cluster) -> None:
+    """Print the limits of this machine, and how to reach the cluster."""
+    for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
+        say(line)
     click.echo(f"the cluster is up at {cluster.api_url}")
     path = shlex.quote(str(layout.kubeconfig))
     # That variable is a list, and cannot hold a path with a colon.
@@ -130,8 +132,13 @@ def announce(layout: Layout, cluster: Cluster) -> None:
 
 @click.command()
 @directory
-@click.option("--purge", is_flag=True, help="Also remove all its data, certificates and logs.")
-@click.option("--keep-volumes", is_flag=True, help="With --purge: but for what is in volumes.")
+@click.option(
+    "--purge",
+    is_flag=True,
+    help="Also remove the cluster's data, certificates and logs, and its merged kubeconfig "
+    "context.",
+)
+@click.option("--keep-volumes", is_flag=True, help="With --purge, keep PersistentVolume data.")
 @click.option(
     "--grace-period",
     type=click.IntRange(0),
@@ -150,4 +157,15 @@ def down(layout: Layout, purge: bool, keep_volumes: bool, grace_period: int | No
         say("warning: --keep-volumes has no effect without --purge, because all data is kept")
     launcher = local_cluster(layout)
     found = launcher.down(purge=purge, keep_volumes=keep_volumes, grace_period=grace_period)
+    if purge:
+        _remove_merged_contexts(layout)
     click.echo("the cluster is down" if found else f"there is no cluster in {layout.root}")
+
+
+def _remove_merged_contexts(layout: Layout) -> None:
+    for path in user_kubeconfig.search_path(layout, os.environ):
+        try:
+            for name in user_kubeconfig.remove(layout, path):
+                say(f"removed the context {name} from {path}")
+        except (LauncherError, OSError) as error:
+            say(f"warning: cannot remove the cluster's context, if there is one: {error}")

@@ -23,17 +23,36 @@ TESTS = Path(podling.__file__).with_name("conformance")
 @click.option(
     "--kubeconfig",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="The cluster to test, instead of the one in --dir or, without that, of $KUBECONFIG.",
+    help="Kubeconfig of the cluster to test (default: the cluster in --dir if there is one, or "
+    "else $KUBECONFIG).",
 )
-@click.option("--sig", default="", help="Only tests of these SIGs, as in apps,network.")
-@click.option("--needs", default="", help="Only tests of these levels, as in A,C.")
-@click.option("--workers", default=4, show_default=True, type=click.IntRange(1, 64))
+@click.option(
+    "--sig",
+    default="",
+    metavar="LIST",
+    help="Run only the tests of these Kubernetes SIGs, such as apps,network (default: all).",
+)
+@click.option(
+    "--needs",
+    default="",
+    metavar="LIST",
+    help="Run only the tests of these levels, such as A,C (default: all).",
+)
+@click.option(
+    "--workers",
+    default=4,
+    show_default=True,
+    type=click.IntRange(1, 64),
+    metavar="N",
+    help="Number of tests to run in parallel.",
+)
 @click.option(
     "--patience",
     default=1.0,
     show_default=True,
     type=click.FloatRange(min=1),
-    help="Multiply every time limit by this, for a busy machine.",
+    metavar="FACTOR",
+    help="Multiply every timeout by this factor, for a busy machine.",
 )
 @click.argument("pytest_options", nargs=-1, type=click.UNPROCESSED)
 @click.pass_obj

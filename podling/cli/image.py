@@ -15,12 +15,13 @@ import click
 
 from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
+from podling.cli.progress import progress
 from podling.cluster import cluster_file, docker_logins
 from podling.cluster.errors import LauncherError
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
-from podling.node.images import archives, layers, references
-from podling.node.images.descriptors import InvalidImage
+from podling.node.images import archives, layers, references, unfinished_pulls
+from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
 from podling.node.images.mapped_images import MappedImage
@@ -62,7 +63,12 @@ def pull(layout: Layout, name: str) -> None:
 @image.command()
 @directory
 @click.argument("path", type=click.Path(exists=True, path_type=Path))
-@click.option("--name", default="", help="For an image that brings no name.")
+@click.option(
+    "--name",
+    default="",
+    metavar="NAME",
+    help="Name to give to an image that has none in the archive.",
+)
 @click.pass_obj
 def load(layout: Layout, path: Path, name: str) -> None:
     """Add the images of PATH: an archive of `docker save`, or an OCI layout."""
@@ -76,7 +82,14 @@ def load(layout: Layout, path: Path, name: str) -> None:
 @image.command()
 @directory
 @click.argument("names", nargs=-1, required=True)
-@click.option("--output", "-o", type=click.Path(path_type=Path), required=True)
+@click.option(
+    "--output",
+    "-o",
+    type=click.Path(path_type=Path),
+    required=True,
+    metavar="FILE",
+    help="Archive to write.",
+)
 @click.pass_obj
 def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
     """Write images to an archive that every container engine can load."""
@@ -226,13 +239,25 @@ async def _pull(layout: Layout, reference: Reference) -> Image:
     settings = RegistrySettings()
     if layout.cluster_file.exists():
         settings = cluster_file.load(layout.cluster_file).registries
-    with ThreadPoolExecutor(1) as executor:
-        puller = Puller(ImageStore(layout.image_store), executor, settings)
-        *others, last = _logins(reference) or [Credentials()]
+    store, name = ImageStore(layout.image_store), references.familiar(reference)
+    blobs: set[Descriptor] = set()
+    *others, last = _logins(reference) or [Credentials()]
+    with ThreadPoolExecutor(1) as executor, progress(lambda: _pull_state(name, store, blobs)):
+        puller = Puller(store, executor, settings, on_download=blobs.update)
         for credentials in others:
             with contextlib.suppress(RegistryError):
                 return await puller.pull(reference, credentials)
         return await puller.pull(reference, last)
+
+
+def _pull_state(name: str, store: ImageStore, blobs: set[Descriptor]) -> str:
+    sizes = [(unfinished_pulls.downloaded(store, blob), blob.size) for blob in blobs.copy()]
+    if not sizes:
+        return f"resolving {name}"
+    done, total = map(sum, zip(*sizes, strict=True))
+    if done >= total:
+        return f"unpacking {name}"
+    return f"pulling {name}: {done / 1e6:.1f} of {total / 1e6:.1f} MB"
 
 
 def _logins(reference: Reference) -> list[Credentials]:

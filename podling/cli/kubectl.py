@@ -1,13 +1,12 @@
 """`podling kubectl`: the real kubectl, pointed at this cluster."""
 
 import os
-import shutil
-import sys
 from pathlib import Path
 
 import click
 
 from podling.cli.options import directory
+from podling.cluster import kubectl_program
 from podling.cluster.layout import Layout
 from podling.launcher import strays
 from podling.launcher.forking import process_lock
@@ -25,13 +24,9 @@ from podling.launcher.forking import process_lock
 @click.pass_obj
 def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
     """Run the real kubectl against this cluster."""
-    beside = Path(sys.executable).with_name("kubectl")
-    program = str(beside) if beside.exists() else shutil.which("kubectl")
+    program = kubectl_program.find()
     if program is None:
-        raise click.ClickException(
-            "kubectl is not installed. Put it on the PATH, or install Podling with its extra "
-            "`kubectl`, as in: pip install '.[kubectl]'"
-        )
+        raise click.ClickException(kubectl_program.MISSING)
     if not layout.kubeconfig.exists():
         strays.check_none(layout)
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")

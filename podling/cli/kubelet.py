@@ -81,47 +81,211 @@ class _KubeletCommand(click.Command):
     is_eager=True,
     expose_value=False,
     callback=_read_config,
-    help="A KubeletConfiguration; flags take precedence.",
+    help="KubeletConfiguration file. Flags take precedence over its fields.",
 )
 @click.option(
     "--container-runtime-endpoint",
     default="unix:///run/containerd/containerd.sock",
-    help="The CRI socket of containerd, CRI-O or `podling runtime`.",
+    metavar="URL",
+    help="CRI socket of containerd, CRI-O or `podling runtime`.",
 )
-@click.option("--cgroup-driver", type=click.Choice(["cgroupfs", "systemd"]), default="cgroupfs")
-@click.option("--kubeconfig", type=FILE, help="Of the node; without it, the cluster of --dir.")
-@click.option("--hostname-override", default="", help="The node's name; else the machine's.")
-@click.option("--node-ip", default="", help="Else the address that leads to the API server.")
-@click.option("--node-labels", default="", help="KEY=VALUE, with commas between.")
-@click.option("--provider-id", default="")
-@click.option("--port", default=10250, type=click.IntRange(0, 65535), help="Of the node API.")
-@click.option("--tls-cert-file", type=FILE, help="Of the node API; else one is made.")
-@click.option("--tls-private-key-file", type=FILE)
-@click.option("--client-ca-file", type=FILE, help="Of its clients; else the cluster's authority.")
-@click.option("--root-dir", type=DIRECTORY, default="/var/lib/kubelet", help="Holds volumes.")
-@click.option("--log-dir", type=DIRECTORY, default="/var/log", help="Holds pods/, containers/.")
-@click.option("--pod-manifest-path", type=DIRECTORY, help="Holds manifests of static pods.")
-@click.option("--cluster-dns", default="", help="Addresses; without any, pods use --resolv-conf.")
-@click.option("--cluster-domain", default="cluster.local")
-@click.option("--resolv-conf", default="/etc/resolv.conf")
-@click.option("--allowed-unsafe-sysctls", default="", help="Such as kernel.msg*,net.core.*")
-@click.option("--max-pods", default=110, type=click.IntRange(1))
-@click.option("--pod-max-pids", default=4096, type=click.IntRange(-1), help="-1: no limit.")
-@click.option("--container-log-max-size", default="10Mi", type=size)
-@click.option("--container-log-max-files", default=5, type=click.IntRange(2))
-@click.option("--container-log-monitor-interval", default="10s", type=duration)
-@click.option("--image-gc-high-threshold", default=85, type=PERCENT, help="100: no collection.")
-@click.option("--image-gc-low-threshold", default=80, type=PERCENT)
-@click.option("--minimum-image-ttl-duration", default="2m", type=duration)
-@click.option("--image-maximum-gc-age", default="0s", type=duration, help="0s: any age.")
-@click.option("--shutdown-grace-period", default="30s", type=duration, help="0s: do not delay it.")
-@click.option("--shutdown-grace-period-critical-pods", default="10s", type=duration)
-@click.option("--eviction-hard", help="Such as memory.available<100Mi,nodefs.available<10%.")
-@click.option("--eviction-soft", default="")
-@click.option("--eviction-soft-grace-period", default="", help="Such as memory.available=1m30s.")
-@click.option("--eviction-minimum-reclaim", default="")
-@click.option("--eviction-max-pod-grace-period", default=0, type=click.IntRange(0))
-@click.option("--eviction-pressure-transition-period", default="5m", type=duration)
+@click.option(
+    "--cgroup-driver",
+    type=click.Choice(["cgroupfs", "systemd"]),
+    default="cgroupfs",
+    help="Cgroup driver of the runtime. It must match the runtime's own setting.",
+)
+@click.option(
+    "--kubeconfig",
+    type=FILE,
+    help="Kubeconfig with the node's credentials (default: use the cluster in --dir).",
+)
+@click.option(
+    "--hostname-override",
+    default="",
+    metavar="NAME",
+    help="Name of the Node (default: the hostname).",
+)
+@click.option(
+    "--node-ip",
+    default="",
+    metavar="ADDRESS",
+    help="IP address of the Node (default: the address from which the API server is reached).",
+)
+@click.option(
+    "--node-labels", default="", metavar="KEY=VALUE,...", help="Labels to register the Node with."
+)
+@click.option(
+    "--provider-id", default="", metavar="ID", help="Value for the Node's spec.providerID."
+)
+@click.option(
+    "--port",
+    default=10250,
+    type=click.IntRange(0, 65535),
+    metavar="PORT",
+    help="Port of the kubelet API, which serves logs, exec and statistics.",
+)
+@click.option(
+    "--tls-cert-file",
+    type=FILE,
+    help="Serving certificate of the kubelet API (default: generated).",
+)
+@click.option("--tls-private-key-file", type=FILE, help="Private key of --tls-cert-file.")
+@click.option(
+    "--client-ca-file",
+    type=FILE,
+    help="CA bundle that verifies clients of the kubelet API (default: the cluster's CA).",
+)
+@click.option(
+    "--root-dir",
+    type=DIRECTORY,
+    default="/var/lib/kubelet",
+    help="Directory for the volumes and state of pods.",
+)
+@click.option(
+    "--log-dir",
+    type=DIRECTORY,
+    default="/var/log",
+    help="Directory in which container logs are written, below pods/ and containers/.",
+)
+@click.option(
+    "--pod-manifest-path",
+    type=DIRECTORY,
+    help="Directory of static pod manifests (default: no static pods).",
+)
+@click.option(
+    "--cluster-dns",
+    default="",
+    metavar="ADDRESS,...",
+    help="IP addresses of the cluster's DNS servers (default: pods use --resolv-conf).",
+)
+@click.option(
+    "--cluster-domain",
+    default="cluster.local",
+    metavar="DOMAIN",
+    help="DNS domain of the cluster, used in the search paths of pods.",
+)
+@click.option(
+    "--resolv-conf",
+    default="/etc/resolv.conf",
+    metavar="FILE",
+    help="Resolver configuration on which that of pods is based.",
+)
+@click.option(
+    "--allowed-unsafe-sysctls",
+    default="",
+    metavar="LIST",
+    help="Unsafe sysctls that pods may set, such as kernel.msg*,net.core.* (default: none).",
+)
+@click.option(
+    "--max-pods",
+    default=110,
+    type=click.IntRange(1),
+    metavar="N",
+    help="Maximum number of pods on this node.",
+)
+@click.option(
+    "--pod-max-pids",
+    default=4096,
+    type=click.IntRange(-1),
+    metavar="N",
+    help="Maximum number of processes in each pod; -1 means no limit.",
+)
+@click.option(
+    "--container-log-max-size",
+    default="10Mi",
+    type=size,
+    help="Size at which a container's log file is rotated.",
+)
+@click.option(
+    "--container-log-max-files",
+    default=5,
+    type=click.IntRange(2),
+    metavar="N",
+    help="Maximum number of log files to keep for each container.",
+)
+@click.option(
+    "--container-log-monitor-interval",
+    default="10s",
+    type=duration,
+    help="How often to check whether container logs need rotating.",
+)
+@click.option(
+    "--image-gc-high-threshold",
+    default=85,
+    type=PERCENT,
+    metavar="PERCENT",
+    help="Disk usage at which unused images are removed; 100 turns this off.",
+)
+@click.option(
+    "--image-gc-low-threshold",
+    default=80,
+    type=PERCENT,
+    metavar="PERCENT",
+    help="Disk usage down to which unused images are removed.",
+)
+@click.option(
+    "--minimum-image-ttl-duration",
+    default="2m",
+    type=duration,
+    help="Minimum age of an unused image before it may be removed.",
+)
+@click.option(
+    "--image-maximum-gc-age",
+    default="0s",
+    type=duration,
+    help="Remove images that have been unused for this long; 0s turns this off.",
+)
+@click.option(
+    "--shutdown-grace-period",
+    default="30s",
+    type=duration,
+    help="How long to delay a shutdown of the machine so that pods can stop; 0s does not delay it.",
+)
+@click.option(
+    "--shutdown-grace-period-critical-pods",
+    default="10s",
+    type=duration,
+    help="The part of --shutdown-grace-period that is reserved for critical pods.",
+)
+@click.option(
+    "--eviction-hard",
+    metavar="THRESHOLDS",
+    help="Thresholds at which pods are evicted at once, such as "
+    "memory.available<100Mi,nodefs.available<10% (default: those of Kubernetes).",
+)
+@click.option(
+    "--eviction-soft",
+    default="",
+    metavar="THRESHOLDS",
+    help="Thresholds at which pods are evicted after a grace period (default: none).",
+)
+@click.option(
+    "--eviction-soft-grace-period",
+    default="",
+    metavar="LIST",
+    help="How long each soft threshold must be crossed before an eviction, such as "
+    "memory.available=1m30s.",
+)
+@click.option(
+    "--eviction-minimum-reclaim",
+    default="",
+    metavar="LIST",
+    help="How much to free beyond a threshold once it is crossed, such as memory.available=100Mi.",
+)
+@click.option(
+    "--eviction-max-pod-grace-period",
+    default=0,
+    type=click.IntRange(0),
+    metavar="SECONDS",
+    help="Maximum termination grace period of a pod that a soft threshold evicts.",
+)
+@click.option(
+    "--eviction-pressure-transition-period",
+    default="5m",
+    type=duration,
+    help="How long the Node keeps a pressure condition after the pressure has ended.",
+)
 @click.pass_obj
 def kubelet(layout: Layout, /, **flags: Any) -> None:
     """Run a kubelet in the foreground, on containerd or any other CRI runtime.

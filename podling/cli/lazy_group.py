@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 import click
+from click.shell_completion import CompletionItem
 
 from podling.launcher.forking.preloading import preload
 
@@ -20,6 +21,11 @@ class LazyGroup(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         return load_command(self._places[cmd_name]) if cmd_name in self._places else None
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Offer the names without their help, which would take importing every command."""
+        names = [CompletionItem(name) for name in self._places if name.startswith(incomplete)]
+        return names + click.Command.shell_complete(self, ctx, incomplete)
 
 
 def load_command(place: str) -> click.Command:

@@ -1,16 +1,16 @@
 """`podling join`, `token`, `machine` and `kubeconfig`: a cluster over several machines."""
 
 import click
-import yaml
 
 from podling.admin.machines import joining
-from podling.admin.machines.administration import Administration, check_administers
+from podling.admin.machines.administration import Administration
 from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import announce, local_cluster, say
+from podling.cli.cluster import announce, local_cluster
 from podling.cli.options import directory, duration
+from podling.cli.progress import progress, say
 from podling.cli.status import aligned
-from podling.cluster import cluster_file, credentials, membership, roster
+from podling.cluster import membership, roster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import Deadline
@@ -20,19 +20,53 @@ from podling.kube.objects import timestamps
 @click.command()
 @directory
 @click.argument("address")
-@click.option("--token", required=True, envvar="PODLING_TOKEN", help="Also $PODLING_TOKEN.")
-@click.option("--role", type=click.Choice(roster.ROLES), default="both", show_default=True)
-@click.option("--name", default=membership.default_name, help="Of this machine; else its hostname.")
-@click.option("--advertise", default="", help="This machine's address; else by its routes.")
-@click.option("--timeout", default=300.0, show_default=True, help="Seconds until all is Ready.")
+@click.option(
+    "--token",
+    required=True,
+    envvar="PODLING_TOKEN",
+    metavar="TOKEN",
+    help="Join token from `podling token create`. Also set by $PODLING_TOKEN.",
+)
+@click.option(
+    "--role",
+    type=click.Choice(roster.ROLES),
+    default="both",
+    show_default=True,
+    help="Whether this machine runs a control-plane replica, a node, or both.",
+)
+@click.option(
+    "--name",
+    default=membership.default_name,
+    metavar="NAME",
+    help="Name of this machine in the cluster (default: its hostname).",
+)
+@click.option(
+    "--advertise",
+    default="",
+    metavar="ADDRESS",
+    help="IP address at which other machines reach this one (default: the address from which "
+    "it reaches the cluster).",
+)
+@click.option(
+    "--timeout",
+    default=300.0,
+    show_default=True,
+    metavar="SECONDS",
+    help="Seconds to wait for this machine to become Ready.",
+)
 @click.pass_obj
 def join(layout: Layout, /, address: str, token: str, timeout: float, **machine: str) -> None:
     """Add this machine to the cluster that has a replica at ADDRESS."""
     launcher, deadline = local_cluster(layout), Deadline(timeout, say)
     spec = joining.JoinSpec(address, Token.parse(token), **machine)
-    with launcher.one_at_a_time(deadline):
+    with (
+        progress(lambda: f"step 1 of 2: registering at {address}"),
+        launcher.one_at_a_time(deadline),
+    ):
         joining.join(layout, spec, system_wall_clock, deadline, say)
-    announce(layout, launcher.up(ClusterSpec(), deadline.remaining))
+    with progress(lambda: "step 2 of 2: starting this machine and catching up with the cluster"):
+        cluster = launcher.up(ClusterSpec(), deadline.remaining)
+    announce(layout, cluster)
     if len(roster.load(layout).replicas) == 2:
         say("with two replicas the loss of either stops the API: join a third")
 
@@ -44,9 +78,21 @@ def token() -> None:
 
 @token.command()
 @directory
-@click.option("--ttl", type=duration, default="1h", show_default=True)
-@click.option("--uses", type=click.IntRange(1), default=1, help="How many machines it admits.")
-@click.option("--nodes-only", is_flag=True, help="No replicas, which get the cluster's keys.")
+@click.option(
+    "--ttl", type=duration, default="1h", show_default=True, help="How long the token is valid."
+)
+@click.option(
+    "--uses",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of machines that can join with the token (default: 1).",
+)
+@click.option(
+    "--nodes-only",
+    is_flag=True,
+    help="Admit only nodes. A machine with a replica would receive the cluster's private keys.",
+)
 @click.pass_obj
 def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
     """Print a `podling join` command with a new token."""
@@ -104,15 +150,3 @@ def remove(layout: Layout, name: str) -> None:
             "its disk has the keys of the cluster: erase it. If it was stolen, replace them: "
             "`podling backup FILE`, then begin again with `podling up --restore FILE --new-keys`"
         )
-
-
-@click.command()
-@directory
-@click.pass_obj
-def kubeconfig(layout: Layout) -> None:
-    """Print an administrator's kubeconfig for use elsewhere, with a context for each replica."""
-    cluster = cluster_file.load(layout.cluster_file)
-    check_administers(layout, cluster)
-    signer = credentials.authority(layout, cluster, system_wall_clock)
-    content = credentials.portable_kubeconfig(signer, roster.all_replicas(layout, cluster))
-    click.echo(yaml.safe_dump(content), nl=False)

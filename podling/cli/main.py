@@ -6,37 +6,49 @@ from typing import Any
 import click
 
 import podling
-from podling.cli.lazy_group import LazyGroup
+from podling.cli.lazy_group import LazyGroup, load_command
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.compat import commands as old_commands
 
 DEFAULT_DIR = "~/.podling"
 
-COMMANDS = {
-    "up": "podling.cli.cluster:up",
-    "down": "podling.cli.cluster:down",
-    "status": "podling.cli.status:status",
-    "join": "podling.cli.machines:join",
-    "token": "podling.cli.machines:token",
-    "machine": "podling.cli.machines:machine",
-    "kubeconfig": "podling.cli.machines:kubeconfig",
-    "install": "podling.cli.maintenance:install",
-    "supervise": "podling.cli.maintenance:supervise",
-    "upgrade": "podling.cli.maintenance:upgrade",
-    "backup": "podling.cli.backup:backup",
-    "kubectl": "podling.cli.kubectl:kubectl",
-    "image": "podling.cli.image:image",
-    "chaos": "podling.cli.chaos:chaos",
-    "conformance": "podling.cli.conformance:conformance",
-    "server": "podling.cli.processes:server",
-    "node": "podling.cli.processes:node",
-    "store": "podling.cli.store:store",
-    "apiserver": "podling.cli.apiserver:apiserver",
-    "kubelet": "podling.cli.kubelet:kubelet",
-    "runtime": "podling.cli.runtime:runtime",
-    "simulate": "podling.cli.simulate:simulate",
+SECTIONS = {
+    "Run a cluster": {
+        "up": "podling.cli.cluster:up",
+        "down": "podling.cli.cluster:down",
+        "status": "podling.cli.status:status",
+        "kubectl": "podling.cli.kubectl:kubectl",
+        "kubeconfig": "podling.cli.kubeconfig:kubeconfig",
+        "image": "podling.cli.image:image",
+        "logs": "podling.cli.logs:logs",
+        "doctor": "podling.cli.doctor:doctor",
+        "completion": "podling.cli.completion:completion",
+    },
+    "Test and inject faults": {
+        "chaos": "podling.cli.chaos:chaos",
+        "conformance": "podling.cli.conformance:conformance",
+        "simulate": "podling.cli.simulate:simulate",
+    },
+    "Operate machines": {
+        "join": "podling.cli.machines:join",
+        "token": "podling.cli.machines:token",
+        "machine": "podling.cli.machines:machine",
+        "install": "podling.cli.maintenance:install",
+        "supervise": "podling.cli.maintenance:supervise",
+        "upgrade": "podling.cli.maintenance:upgrade",
+        "backup": "podling.cli.backup:backup",
+    },
+    "Run one component in the foreground": {
+        "server": "podling.cli.processes:server",
+        "node": "podling.cli.processes:node",
+        "store": "podling.cli.store:store",
+        "apiserver": "podling.cli.apiserver:apiserver",
+        "kubelet": "podling.cli.kubelet:kubelet",
+        "runtime": "podling.cli.runtime:runtime",
+    },
 }
+COMMANDS = {name: place for places in SECTIONS.values() for name, place in places.items()}
 
 
 class MainGroup(LazyGroup):
@@ -47,6 +59,14 @@ class MainGroup(LazyGroup):
         if command is not None:
             old_commands.restore(cmd_name, command)
         return command
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        for section, places in SECTIONS.items():
+            rows = [
+                (name, load_command(each).get_short_help_str(200)) for name, each in places.items()
+            ]
+            with formatter.section(section):
+                formatter.write_dl(rows)
 
     def invoke(self, ctx: click.Context) -> Any:
         """A refusal or an unusable file is reported in a line; what else goes wrong is a defect."""
@@ -83,9 +103,13 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
     default=DEFAULT_DIR,
     show_default=True,
     type=click.Path(path_type=Path),
-    help="Where everything of the cluster lives (also $PODLING_DIR).",
+    metavar="DIRECTORY",
+    help="Directory of the cluster's data, certificates and logs. Also set by $PODLING_DIR.",
 )
 @click.pass_context
 def main(context: click.Context, directory: Path) -> None:
-    """A Kubernetes that you pip install: a real cluster of ordinary processes."""
+    """Podling runs a real, highly available Kubernetes cluster as ordinary processes.
+
+    Begin with `podling up`.
+    """
     context.obj = Layout.at(directory)

@@ -11,8 +11,9 @@ import click
 
 from podling import __version__
 from podling.admin.machines import diagnosis, upgrades
-from podling.cli.cluster import local_cluster, say
+from podling.cli.cluster import local_cluster
 from podling.cli.options import directory
+from podling.cli.progress import say
 from podling.cluster import cluster_file, membership
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
@@ -32,7 +33,13 @@ TIMEOUT = 300.0
 
 @click.command()
 @directory
-@click.option("--unit", default="podling", show_default=True, help="The name of the service.")
+@click.option(
+    "--unit",
+    default="podling",
+    show_default=True,
+    metavar="NAME",
+    help="Name of the systemd service.",
+)
 @click.pass_obj
 def install(layout: Layout, unit: str) -> None:
     """Have systemd start this machine's part of the cluster at boot, and restart what ends.
@@ -109,9 +116,21 @@ def supervise(layout: Layout) -> None:
 
 @click.command()
 @directory
-@click.option("--plan", is_flag=True, help="Only show the order, and what each step would break.")
-@click.option("--force", is_flag=True, help="Restart whatever the plan has against it.")
-@click.option("--certificates", is_flag=True, help="Keep the version; only load new certificates.")
+@click.option(
+    "--plan",
+    is_flag=True,
+    help="Change nothing; show the order of the machines and what each restart would interrupt.",
+)
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Restart this machine even if the plan lists obstacles, such as the loss of the quorum.",
+)
+@click.option(
+    "--certificates",
+    is_flag=True,
+    help="Keep the running version, and restart only to load renewed certificates.",
+)
 @click.pass_obj
 def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None:
     """Restart this machine with the version of Podling that is installed now; its pods go on."""

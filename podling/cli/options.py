@@ -1,12 +1,13 @@
 """Options that several commands share."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
 from podling.aiokit import durations
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -33,3 +34,26 @@ def directory(function: Function) -> Function:
 def duration(text: str) -> float:
     """The type of an option such as `--ttl 1h30m`; its value is seconds."""
     return durations.parse(text)
+
+
+output_format = click.option(
+    "-o",
+    "--output",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    show_default=True,
+    help="Output format.",
+)
+
+
+def completing(names: Callable[[Layout], Iterable[str]]) -> Callable[..., list[str]]:
+    """Return a shell completion callback that offers `names` of the cluster in `--dir`."""
+
+    def complete(context: click.Context, _: click.Parameter, begun: str) -> list[str]:
+        layout = context.obj or Layout.at(context.find_root().params["directory"])
+        try:
+            return [name for name in names(layout) if name.startswith(begun)]
+        except (LauncherError, OSError):
+            return []
+
+    return complete

@@ -28,7 +28,8 @@ def pod_cidr(text: str) -> IPv4Network:
 @click.option(
     "--listen",
     metavar="SOCKET",
-    help="Where to serve CRI: a path or a unix:// URL.  [default: DIR/runtime/cri.sock]",
+    help="Socket on which to serve CRI, as a path or a unix:// URL (default: runtime/cri.sock "
+    "in --dir).",
 )
 @click.option(
     "--pod-cidr",
@@ -36,14 +37,16 @@ def pod_cidr(text: str) -> IPv4Network:
     metavar="CIDR",
     default="127.1.64.0/24",
     show_default=True,
-    help="Pod addresses, until a kubelet names others. Outside 127.0.0.0/8, pods get network "
-    "namespaces; that needs root and takes the whole /16 around the range.",
+    help="Range of pod addresses, until a kubelet sets another one. Outside 127.0.0.0/8, pods "
+    "get network namespaces, which needs root and occupies the whole /16 around the "
+    "range.",
 )
 @setting_options("registry_mirror", "insecure_registry")
 @click.option(
     "--nri-socket",
     type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
-    help="Accept NRI plugins there; they expect /var/run/nri/nri.sock.",
+    help="Socket on which to accept NRI plugins, which expect /var/run/nri/nri.sock (default: "
+    "no NRI).",
 )
 @click.pass_obj
 def runtime(

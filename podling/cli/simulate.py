@@ -24,22 +24,49 @@ def simulate() -> None:
 
 
 @simulate.command()
-@click.option("--seed", type=int, help="What decides everything; drawn if it is not given.")
-@click.option("--steps", type=click.IntRange(0), default=200, show_default=True, help="Events.")
-@click.option("--seeds", type=click.IntRange(1), default=1, help="Run so many, from --seed on.")
-@click.option("--trace", is_flag=True, help="Print everything that happens, a line each.")
-@click.option("--inject", type=click.Choice(list(BUGS)), help="Inject a bug, to see it found.")
-@click.option("--shrink/--no-shrink", "shrinking", default=True, help="Make what fails short.")
+@click.option(
+    "--seed",
+    type=int,
+    metavar="N",
+    help="Random seed, which determines the whole run (default: a random one).",
+)
+@click.option(
+    "--steps",
+    type=click.IntRange(0),
+    default=200,
+    show_default=True,
+    metavar="N",
+    help="Number of client operations and faults to schedule in each run.",
+)
+@click.option(
+    "--seeds",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
+)
+@click.option("--trace", is_flag=True, help="Print a line for everything that happens.")
+@click.option(
+    "--inject",
+    type=click.Choice(list(BUGS)),
+    help="Inject a known bug, to see how the checks find it.",
+)
+@click.option(
+    "--shrink/--no-shrink",
+    "shrinking",
+    default=True,
+    help="Reduce a failing schedule to a shorter one that still fails (default: on).",
+)
 @click.option(
     "--schedule",
     "replayed",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Replay a saved schedule instead of a seed's.",
+    help="Replay a schedule that --save wrote, instead of generating one from a seed.",
 )
 @click.option(
     "--save",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Write the schedule here; of a run that fails, the short one.",
+    help="Write the schedule to this file. If the run fails, the reduced schedule is written.",
 )
 @click.pass_context
 def store(  # noqa: PLR0913 - one for each option
@@ -77,14 +104,31 @@ def store(  # noqa: PLR0913 - one for each option
 
 
 @simulate.command()
-@click.option("--seed", type=int, help="What decides everything; drawn if it is not given.")
-@click.option("--seeds", type=click.IntRange(1), default=1, help="How many, from --seed on.")
 @click.option(
-    "--scenario", "names", type=click.Choice(list(SCENARIOS)), multiple=True, help="Default: all."
+    "--seed",
+    type=int,
+    metavar="N",
+    help="Random seed, which determines the whole run (default: a random one).",
 )
-@click.option("--trace", is_flag=True, help="Print every write and every fault, a line each.")
 @click.option(
-    "--inject", type=click.Choice(list(cluster_bugs.BUGS)), help="Inject a bug, to see it found."
+    "--seeds",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
+)
+@click.option(
+    "--scenario",
+    "names",
+    type=click.Choice(list(SCENARIOS)),
+    multiple=True,
+    help="Scenario to run (default: all). Repeatable.",
+)
+@click.option("--trace", is_flag=True, help="Print a line for every write and every fault.")
+@click.option(
+    "--inject",
+    type=click.Choice(list(cluster_bugs.BUGS)),
+    help="Inject a known bug, to see how the checks find it.",
 )
 def cluster(
     seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, inject: str | None

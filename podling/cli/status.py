@@ -11,11 +11,11 @@ from podling.admin.backups import schedule
 from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.options import directory
+from podling.cli.options import directory, output_format
 from podling.cluster import cluster_file, roster
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
-from podling.launcher import health, strays
+from podling.launcher import health, machine_limits, strays
 from podling.launcher.status import ClusterStatus, observe
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
@@ -23,14 +23,7 @@ OVERDUE = "scheduled backups are overdue; see the log of the first replica's sto
 
 @click.command()
 @directory
-@click.option(
-    "-o",
-    "--output",
-    type=click.Choice(["text", "json"]),
-    default="text",
-    show_default=True,
-    help="Output format.",
-)
+@output_format
 @click.option("--check", is_flag=True, help="Exit with status 1 if something is wrong.")
 @click.pass_obj
 def status(layout: Layout, output: str, check: bool) -> None:
@@ -56,6 +49,9 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [f"the cluster version is {version}"] if version else []
         well = _resilience(cluster, machines)
     content |= {"version": podling.__version__, "problems": problems}
+    abilities = machine_limits.of_nodes(layout, cluster)
+    content["limits"] = machine_limits.limits(abilities)
+    lines += machine_limits.describe(abilities)
     text = "\n".join([*lines, *health.notes(host), *(problems or [well])])
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:

@@ -64,7 +64,8 @@ def _options() -> Iterator[FlagOption]:
     yield FlagOption(
         "--config-file",
         section=CONFIGURATION,
-        help="Flags in etcd's YAML form; all others, and ETCD_ variables, are ignored then.",
+        help="Configuration file in etcd's YAML format. All other flags and ETCD_ variables are "
+        "then ignored.",
         metavar="FILE",
         default="",
         envvar=_variable("config-file"),
@@ -73,7 +74,7 @@ def _options() -> Iterator[FlagOption]:
     yield FlagOption(
         "--version",
         section=OTHER,
-        help="Tell which release of etcd this is like, and exit.",
+        help="Show the etcd version that this store is compatible with, and exit.",
         is_flag=True,
         expose_value=False,
         is_eager=True,
@@ -192,7 +193,7 @@ store = StoreGroup(
     params=list(_options()),
     callback=_run,
     invoke_without_command=True,
-    help="""Run one member of the store in the foreground: etcd's API, etcd's flags.
+    help="""Run one member of the store, which has the API and the flags of etcd.
 
     Each flag can be given as an environment variable, too: ETCD_NAME for --name.
     """,

@@ -64,7 +64,13 @@ def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wa
     callback=_entry_range,
     help="List the entries of the log between these indexes.",
 )
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    help="Output format (default: text).",
+)
 @click.pass_context
 def inspect(context: click.Context, directory: Path, entries: Wanted, output: str) -> None:
     """Tell what the data directory DIRECTORY holds, and what is wrong with it.
@@ -96,13 +102,39 @@ def snapshot() -> None:
     envvar="ETCDCTL_ENDPOINTS",
     help="Client URL of the one member to ask.",
 )
-@click.option("--cacert", type=EXISTING_FILE, envvar="ETCDCTL_CACERT", help="Authority, PEM.")
-@click.option("--cert", type=EXISTING_FILE, envvar="ETCDCTL_CERT", help="Certificate, PEM.")
-@click.option("--key", type=EXISTING_FILE, envvar="ETCDCTL_KEY", help="Its key, PEM.")
-@click.option("--user", default="", envvar="ETCDCTL_USER", help="NAME or NAME:PASSWORD.")
-@click.option("--password", default="", envvar="ETCDCTL_PASSWORD", help="The user's.")
 @click.option(
-    "--command-timeout", default=30.0, show_default=True, help="Seconds without an answer."
+    "--cacert",
+    type=EXISTING_FILE,
+    envvar="ETCDCTL_CACERT",
+    help="CA bundle that verifies the member's certificate.",
+)
+@click.option(
+    "--cert",
+    type=EXISTING_FILE,
+    envvar="ETCDCTL_CERT",
+    help="Client certificate to present to the member.",
+)
+@click.option("--key", type=EXISTING_FILE, envvar="ETCDCTL_KEY", help="Private key of --cert.")
+@click.option(
+    "--user",
+    default="",
+    envvar="ETCDCTL_USER",
+    metavar="NAME[:PASSWORD]",
+    help="User to authenticate as, if the store has authentication enabled.",
+)
+@click.option(
+    "--password",
+    default="",
+    envvar="ETCDCTL_PASSWORD",
+    metavar="PASSWORD",
+    help="Password of --user.",
+)
+@click.option(
+    "--command-timeout",
+    default=30.0,
+    show_default=True,
+    metavar="SECONDS",
+    help="Seconds to wait for each response of the member.",
 )
 def save(file: Path, endpoints: str, command_timeout: float, **access: Any) -> None:
     """Save the state that a member has now to FILE."""
@@ -146,6 +178,7 @@ def _endpoint(
     type=click.Choice(["simple", "table", "json", "fields"]),
     default="simple",
     show_default=True,
+    help="Output format, as in etcdctl.",
 )
 def status(file: Path, write_out: str) -> None:
     """Check the saved FILE and tell hash, revision, number of keys and size."""
@@ -157,25 +190,50 @@ def status(file: Path, write_out: str) -> None:
 
 @snapshot.command("restore")
 @click.argument("file", type=EXISTING_FILE)
-@click.option("--data-dir", type=DIRECTORY, help="Where to make it; NAME.podling if not given.")
-@click.option("--name", default="default", show_default=True, help="Of this member.")
+@click.option(
+    "--data-dir", type=DIRECTORY, help="Data directory to create (default: NAME.podling)."
+)
+@click.option(
+    "--name",
+    default="default",
+    show_default=True,
+    metavar="NAME",
+    help="Name of this member in --initial-cluster.",
+)
 @click.option(
     "--initial-cluster",
     default="default=http://localhost:2380",
     show_default=True,
-    help="All members of the new cluster: NAME=PEER-URL,...",
+    metavar="NAME=PEER-URL,...",
+    help="All members of the new cluster.",
 )
-@click.option("--initial-cluster-token", default="etcd-cluster", show_default=True)
+@click.option(
+    "--initial-cluster-token",
+    default="etcd-cluster",
+    show_default=True,
+    metavar="TOKEN",
+    help="Token that distinguishes the new cluster from others with the same URLs.",
+)
 @click.option(
     "--initial-advertise-peer-urls",
     default="http://localhost:2380",
     show_default=True,
-    help="This member's, as --initial-cluster has them.",
+    metavar="URL,...",
+    help="Peer URLs of this member. They must match its entry in --initial-cluster.",
 )
-@click.option("--skip-hash-check", is_flag=True, help="Take a file without a hash at its end.")
-@click.option("--bump-revision", default=0, help="Add so much to the revision.")
 @click.option(
-    "--mark-compacted", is_flag=True, help="Compact at the new revision; with --bump-revision."
+    "--skip-hash-check", is_flag=True, help="Accept a snapshot that has no checksum at its end."
+)
+@click.option(
+    "--bump-revision",
+    default=0,
+    metavar="N",
+    help="Increase the revision by N, so that no client has seen a later one (default: 0).",
+)
+@click.option(
+    "--mark-compacted",
+    is_flag=True,
+    help="With --bump-revision, mark the new revision as compacted, so that watchers list again.",
 )
 def restore_command(
     file: Path,
@@ -212,9 +270,15 @@ def restore_command(
 
 @click.command()
 @click.argument("directory", type=DIRECTORY, required=False)
-@click.option("--data-dir", type=DIRECTORY, help="The same as DIRECTORY.")
 @click.option(
-    "--force-new-cluster", is_flag=True, help="Do it; without this, only tell what would be done."
+    "--data-dir",
+    type=DIRECTORY,
+    help="Data directory, as an alternative to the argument DIRECTORY.",
+)
+@click.option(
+    "--force-new-cluster",
+    is_flag=True,
+    help="Make the change. Without this flag, the command only prints what it would do.",
 )
 @click.pass_context
 def recover(

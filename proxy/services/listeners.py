@@ -19,6 +19,9 @@ from podling.aiokit.relay.relays import Relays, Serving
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities, Balancer
 from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
 
+PRIVILEGED_PORT = "PrivilegedPort"
+"""The reason that is reported when a Service listens on a higher port than its own."""
+
 
 class ProxySockets(Protocol):
     """What a proxy gets from its machine, and may share with the proxies of other nodes there."""
@@ -115,7 +118,7 @@ class Listeners:
                     await self._serve(frontend, route, at=high)
                     if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.
                         return
-                    reason = "PrivilegedPort"
+                    reason = PRIVILEGED_PORT
                     text = f"listening on {frontend} needs root; outside of pods, use {high}"
             self._report(frontend, route, reason, text)
 

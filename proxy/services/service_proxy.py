@@ -11,7 +11,7 @@ from podling.kube.control.informer import Informer, InformerFactory
 from podling.proxy.readings import Readings
 from podling.proxy.services import routing_table
 from podling.proxy.services.health_checks import HealthChecks
-from podling.proxy.services.listeners import Listeners, ProxySockets
+from podling.proxy.services.listeners import PRIVILEGED_PORT, Listeners, ProxySockets
 from podling.proxy.services.routing_table import NodeNetworks, ProxyNode
 from podling.proxy.services.unsafe_addresses import without_unsafe
 
@@ -94,7 +94,9 @@ class ServiceProxy:
         return dict(self._nodes.read(routing_table.read_node))
 
     def _report(self, key: str, reason: str, text: str) -> None:
-        log.warning("service %s: %s", key, text)
+        # Every Service on a low port has this, and `podling up` says it once for the machine.
+        expected = reason == PRIVILEGED_PORT
+        log.log(logging.INFO if expected else logging.WARNING, "service %s: %s", key, text)
         service = self._services.get(key)
         if service is not None:
-            self._events.event(service, "Warning", reason, text)
+            self._events.event(service, "Normal" if expected else "Warning", reason, text)

@@ -32,6 +32,23 @@ def find_parent(name: str) -> Cgroup:
 
     Raises OSError with the reason why there is none.
     """
+    found = _find(name)
+    return found if isinstance(found, Cgroup) else _with_controllers(found)
+
+
+def offered_controllers(name: str) -> frozenset[str]:
+    """Return the controllers that `find_parent` would provide, without creating a cgroup.
+
+    This may move the calling process into a systemd scope, but no other process. Raises OSError.
+    """
+    found = _find(name)
+    if isinstance(found, Cgroup):
+        return frozenset(found.controllers)
+    return frozenset(Path(found, "cgroup.controllers").read_text().split())
+
+
+def _find(name: str) -> Cgroup | str:
+    """Return a usable cgroup, or a delegated directory whose controllers must still be enabled."""
     own = _own()
     v1 = {key: own[key] for key in (*CONTROLLERS, "cpuacct") if _writable(own.get(key))}
     if "pids" in v1 and "cpuacct" in v1:
@@ -41,10 +58,10 @@ def find_parent(name: str) -> Cgroup:
     directory = own[UNIFIED].removesuffix(f"/{LEAF}")
     refusal = ""
     if _is_delegated(directory):
-        return _with_controllers(directory)
+        return directory
     if os.path.isdir("/run/systemd/system"):
         try:
-            return _with_controllers(_enter_scope(f"{name}.scope"))
+            return _enter_scope(f"{name}.scope")
         except (OSError, subprocess.TimeoutExpired) as error:
             refusal = f", and systemd delegates none ({error})"
     if not _writable(directory):

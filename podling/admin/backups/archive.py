@@ -59,13 +59,20 @@ SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
 """So that no client has seen a later resourceVersion (etcd, "Disaster recovery")."""
 
+Progress = Callable[[Callable[[], str]], contextlib.AbstractContextManager[object]]
+"""Shows the text that the given function returns, for as long as the context lasts."""
+
 
 class BackupError(LauncherError):
     """The text says what to do."""
 
 
 def save(
-    layout: Layout, path: Path, say: Callable[[str], None], planned: Schedule | None = None
+    layout: Layout,
+    path: Path,
+    say: Callable[[str], None],
+    planned: Schedule | None = None,
+    progress: Progress = contextlib.nullcontext,
 ) -> None:
     """Write a backup, whole or not at all; `planned`: the schedule that it is one of.
 
@@ -82,11 +89,15 @@ def save(
             "restart it with `podling up`, or stop it with `podling down`, and try again"
         )
     with _scratch(layout) as scratch:
-        with reported(lambda: "a snapshot of the store, which needs a quorum", say):
+        with (
+            reported(lambda: "a snapshot of the store, which needs a quorum", say),
+            progress(lambda: f"reading the store: {_size(scratch) / 1e6:.1f} MB"),
+        ):
             _snapshot(layout, cluster, scratch / SNAPSHOT)
         with (
             reported(lambda: f"{path} to be written", say),
             replacing(path, durable=True) as file,
+            progress(lambda: f"writing {path.name}: {file.tell() / 1e6:.1f} MB"),
             tarfile.open(None, "w:gz", file, compresslevel=3) as archive,
         ):
             write_private(scratch / VERSION, f"{FORMAT}\n")
@@ -100,6 +111,12 @@ def save(
                 archive.add(scratch / SCHEDULE, SCHEDULE)
             elif layout.backup_schedule.exists():
                 archive.add(layout.backup_schedule, SCHEDULE)
+
+
+def _size(directory: Path) -> int:
+    with contextlib.suppress(FileNotFoundError):  # The snapshot is renamed when it is complete.
+        return sum(path.stat().st_size for path in directory.iterdir())
+    return _size(directory)
 
 
 def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:

@@ -16,7 +16,8 @@ from podling.cluster.layout import Layout
 
 CLUSTER = Cluster(
     1, 2, "127.9.0.0/16", "127.9.0.1", 6443, "127.9.0.10", "local",
-    (ReplicaEntry("replica-1", 1, "127.9.0.2", 1, 2, 3),), (NodeEntry("node-1", "127.9.0.3", 4, 5),),
+    (ReplicaEntry("replica-1", 1, "127.9.0.2", 1, 2, 3),),
+    (NodeEntry("node-1", "127.9.0.3", 4, 5),),
 )  # fmt: skip
 
 

@@ -10,13 +10,13 @@ from typing import Any
 CONFIGURATION = "Configuration"
 MEMBER = "Member"
 CLUSTERING = "Clustering"
-CLIENT_SECURITY = "Security towards clients"
-PEER_SECURITY = "Security between members"
+CLIENT_SECURITY = "Client TLS"
+PEER_SECURITY = "Peer TLS"
 AUTHENTICATION = "Authentication"
 COMPACTION = "Auto compaction"
 OBSERVING = "Logs and metrics"
-DISASTER = "Disaster"
-WITHOUT_EFFECT = "Taken without effect"
+DISASTER = "Corruption and recovery"
+WITHOUT_EFFECT = "Accepted for compatibility with etcd, but without effect"
 
 
 def _flag(default: Any, section: str, text: str, *aliases: str, secret: bool = False) -> Any:
@@ -40,10 +40,8 @@ def _absent(default: Any, text: str) -> Any:
 class StoreFlags:
     """What the command line says, unchecked. Lists are separated by commas."""
 
-    name: str = _flag("default", MEMBER, "Name of this member, as --initial-cluster has it.")
-    data_dir: str = _flag(
-        "", MEMBER, "Directory of this member's data; NAME.podling if it is not given."
-    )
+    name: str = _flag("default", MEMBER, "Name of this member in --initial-cluster.")
+    data_dir: str = _flag("", MEMBER, "Directory of this member's data (default: NAME.podling).")
     listen_client_urls: str = _flag(
         "http://localhost:2379",
         MEMBER,
@@ -52,20 +50,27 @@ class StoreFlags:
     listen_peer_urls: str = _flag(
         "http://localhost:2380", MEMBER, "URLs to listen on for other members."
     )
-    heartbeat_interval: int = _flag(100, MEMBER, "Milliseconds between two heartbeats of a leader.")
+    heartbeat_interval: int = _flag(100, MEMBER, "Milliseconds between the leader's heartbeats.")
     election_timeout: int = _flag(
-        1000, MEMBER, "Milliseconds without a leader until a member stands for election."
+        1000,
+        MEMBER,
+        "Milliseconds that a follower waits for the leader before it starts an election.",
     )
-    snapshot_count: int = _flag(10_000, MEMBER, "Committed entries between two snapshots.")
+    snapshot_count: int = _flag(
+        10_000, MEMBER, "Number of committed entries after which a snapshot is taken."
+    )
     quota_backend_bytes: int = _flag(
-        0, MEMBER, "Size beyond which writes are refused with NOSPACE; 0: 2 GiB; -1: no bound."
+        0,
+        MEMBER,
+        "Size of the data above which writes are refused with NOSPACE; 0 means 2 GiB, and -1 "
+        "no limit.",
     )
-    max_request_bytes: int = _flag(1_572_864, MEMBER, "Largest request of a client.")
-    max_txn_ops: int = _flag(128, MEMBER, "Most operations in a transaction.")
+    max_request_bytes: int = _flag(1_572_864, MEMBER, "Maximum size of a client request, in bytes.")
+    max_txn_ops: int = _flag(128, MEMBER, "Maximum number of operations in a transaction.")
     watch_progress_notify_interval: str = _flag(
         "10m",
         MEMBER,
-        "Time between two reports to watches that requested them and see no events.",
+        "Interval of progress notifications to idle watches that requested them.",
         "experimental-watch-progress-notify-interval",
     )
 
@@ -75,7 +80,7 @@ class StoreFlags:
     initial_cluster: str = _flag(
         "",
         CLUSTERING,
-        "All members of a new cluster: NAME=PEER-URL,...; this one alone by default.",
+        "All members of a new cluster, as NAME=PEER-URL,... (default: only this member).",
     )
     initial_cluster_state: str = _flag(
         "new", CLUSTERING, "`new`, or `existing` to join a cluster that has added this member."
@@ -93,30 +98,42 @@ class StoreFlags:
         "http://localhost:2379", CLUSTERING, "This member's client URLs, as advertised to clients."
     )
 
-    cert_file: str = _flag("", CLIENT_SECURITY, "Certificate of the server, PEM.")
-    key_file: str = _flag("", CLIENT_SECURITY, "Its key.")
+    cert_file: str = _flag("", CLIENT_SECURITY, "Serving certificate for clients, in PEM.")
+    key_file: str = _flag("", CLIENT_SECURITY, "Private key of --cert-file.")
     trusted_ca_file: str = _flag(
-        "", CLIENT_SECURITY, "Authority of the clients' certificates, which they must have then."
+        "",
+        CLIENT_SECURITY,
+        "CA bundle that verifies client certificates. If it is set, clients must present one.",
     )
     client_cert_auth: bool = _flag(
         False,
         CLIENT_SECURITY,
-        "Demand a certificate of --trusted-ca-file from clients; its common name is the user.",
+        "Require a client certificate signed by --trusted-ca-file, and use its common name as "
+        "the user.",
     )
     auto_tls: bool = _flag(
         False,
         CLIENT_SECURITY,
-        "Serve https with a certificate made here, of DATA-DIR/tls/client-ca.crt.",
+        "Serve HTTPS with a generated certificate. Its CA is DATA-DIR/tls/client-ca.crt.",
     )
 
-    peer_cert_file: str = _flag("", PEER_SECURITY, "Certificate of this member, PEM.")
-    peer_key_file: str = _flag("", PEER_SECURITY, "Its key.")
-    peer_trusted_ca_file: str = _flag("", PEER_SECURITY, "Authority of the members' certificates.")
+    peer_cert_file: str = _flag(
+        "", PEER_SECURITY, "Certificate that this member presents to other members, in PEM."
+    )
+    peer_key_file: str = _flag("", PEER_SECURITY, "Private key of --peer-cert-file.")
+    peer_trusted_ca_file: str = _flag(
+        "", PEER_SECURITY, "CA bundle that verifies the certificates of other members."
+    )
     peer_client_cert_auth: bool = _flag(
-        False, PEER_SECURITY, "Demand a certificate of --peer-trusted-ca-file from members."
+        False,
+        PEER_SECURITY,
+        "Require other members to present a certificate signed by --peer-trusted-ca-file.",
     )
     peer_auto_tls: bool = _flag(
-        False, PEER_SECURITY, "Encrypt by --initial-cluster-token: who knows it can be a member."
+        False,
+        PEER_SECURITY,
+        "Derive peer certificates from --initial-cluster-token. Anyone who knows that token "
+        "can act as a member.",
     )
     peer_cert_allowed_cn: str = _flag(
         "", PEER_SECURITY, "Common name that the certificates of members must have."
@@ -125,61 +142,86 @@ class StoreFlags:
     auth_token: str = _flag(
         "simple",
         AUTHENTICATION,
-        "Kind of tokens: `simple`, or "
-        "`jwt,pub-key=FILE,priv-key=FILE,sign-method=RS512,ttl=5m`, alike on all members.",
+        "Type of authentication tokens: `simple`, or "
+        "`jwt,pub-key=FILE,priv-key=FILE,sign-method=RS512,ttl=5m`. It must be the same on "
+        "all members.",
     )
     auth_token_ttl: int = _flag(
-        300, AUTHENTICATION, "Seconds after its last use until a simple token is forgotten."
+        300, AUTHENTICATION, "Seconds after its last use at which a simple token expires."
     )
     bcrypt_cost: int = _flag(
-        10, AUTHENTICATION, "Doublings of the work that hashing a password takes, 4 to 31."
+        10,
+        AUTHENTICATION,
+        "Cost of hashing a password with bcrypt, from 4 to 31. Each step doubles the work.",
     )
 
     auto_compaction_mode: str = _flag(
-        "periodic", COMPACTION, "`periodic` keeps a time of history, `revision` a number."
+        "periodic",
+        COMPACTION,
+        "`periodic` keeps the history of a period of time; `revision` keeps a number of revisions.",
     )
     auto_compaction_retention: str = _flag(
-        "0", COMPACTION, "How much: 30m, 1h, a number of hours; or of revisions. 0: off."
+        "0",
+        COMPACTION,
+        "How much history to keep: a duration such as 30m or a number of hours in periodic "
+        "mode, or a number of revisions. 0 turns compaction off.",
     )
 
     listen_metrics_urls: str = _flag(
-        "", OBSERVING, "URLs that answer /metrics, /health, /livez, /readyz and /version over HTTP."
+        "",
+        OBSERVING,
+        "URLs on which to serve /metrics, /health, /livez, /readyz and /version over HTTP.",
     )
-    logger: str = _flag("zap", OBSERVING, "Taken for etcd's sake; there is one format.")
-    log_level: str = _flag("info", OBSERVING, "debug, info, warn, error, panic or fatal.")
-    log_outputs: str = _flag("default", OBSERVING, "default, stderr, stdout, or files.")
+    logger: str = _flag(
+        "zap", OBSERVING, "Accepted for compatibility with etcd. There is only one log format."
+    )
+    log_level: str = _flag(
+        "info", OBSERVING, "Lowest level to log: debug, info, warn, error, panic or fatal."
+    )
+    log_outputs: str = _flag(
+        "default",
+        OBSERVING,
+        "Comma-separated log destinations: stderr (also called default), stdout, or files.",
+    )
 
     initial_corrupt_check: bool = _flag(
         False,
         DISASTER,
-        "Compare this member's keys with the others' before it serves clients.",
+        "Compare this member's data with that of the others before it serves clients.",
         "experimental-initial-corrupt-check",
     )
     feature_gates: str = _flag(
-        "", DISASTER, "InitialCorruptCheck=true is --initial-corrupt-check; there is no other."
+        "",
+        DISASTER,
+        "Feature gates. The only one is InitialCorruptCheck=true, which equals "
+        "--initial-corrupt-check.",
     )
     corrupt_check_time: str = _flag(
         "0s",
         DISASTER,
-        "Time between comparisons of the members' keys, such as 1h; 0s: never.",
+        "Interval at which the members' data is compared, such as 1h; 0s turns this off.",
         "experimental-corrupt-check-time",
     )
-    force_new_cluster: bool = _flag(False, DISASTER, "Refused: see `podling store recover --help`.")
+    force_new_cluster: bool = _flag(
+        False, DISASTER, "Not supported as a flag; use `podling store recover` instead."
+    )
 
-    max_snapshots: int = _idle(5, "Two snapshots are kept.")
-    max_wals: int = _idle(5, "What of the log no snapshot kept needs any more is removed.")
-    backend_batch_limit: int = _idle(0, "There is no backend.")
-    backend_batch_interval: str = _idle("", "There is no backend.")
+    max_snapshots: int = _idle(5, "Ignored: two snapshots are always kept.")
+    max_wals: int = _idle(5, "Ignored: log segments are removed once no kept snapshot needs them.")
+    backend_batch_limit: int = _idle(0, "Ignored: there is no bbolt backend.")
+    backend_batch_interval: str = _idle("", "Ignored: there is no bbolt backend.")
     backend_bbolt_freelist_type: str = _idle(
-        "map", "There is no backend.", "experimental-backend-bbolt-freelist-type"
+        "map", "Ignored: there is no bbolt backend.", "experimental-backend-bbolt-freelist-type"
     )
     compaction_batch_limit: int = _idle(
-        1000, "Compaction makes way by itself.", "experimental-compaction-batch-limit"
+        1000,
+        "Ignored: compaction yields to requests by itself.",
+        "experimental-compaction-batch-limit",
     )
-    pre_vote: bool = _idle(True, "Candidates ask first, always.")
-    metrics: str = _idle("basic", "basic or extensive; there is one set.")
-    enable_pprof: bool = _idle(False, "There is no profile of Go.")
-    enable_v2: bool = _absent(False, "The API of etcd 2 is not served.")
-    proxy: str = _absent("off", "There is no proxy.")
-    wal_dir: str = _absent("", "The log is in the data directory.")
-    discovery: str = _absent("", "Members are listed by --initial-cluster.")
+    pre_vote: bool = _idle(True, "Ignored: Raft pre-vote is always on.")
+    metrics: str = _idle("basic", "Ignored: `basic` and `extensive` give the same metrics.")
+    enable_pprof: bool = _idle(False, "Ignored: there are no Go profiles.")
+    enable_v2: bool = _absent(False, "Must be false: the etcd v2 API is not served.")
+    proxy: str = _absent("off", "Must be `off`: there is no proxy mode.")
+    wal_dir: str = _absent("", "Must be empty: the log is always in the data directory.")
+    discovery: str = _absent("", "Must be empty: list the members in --initial-cluster.")

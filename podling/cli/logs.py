@@ -1,0 +1,49 @@
+"""The command `podling logs`."""
+
+import contextlib
+import math
+import re
+
+import click
+
+from podling.cli.options import completing, directory
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import Deadline
+from podling.launcher.log_reader import Line, LogReader, selections
+
+POLL_SECONDS = 0.2
+_CONTROL_CHARACTERS = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f]")
+
+
+@click.command()
+@directory
+@click.argument(
+    "component", default="", metavar="[COMPONENT]", shell_complete=completing(selections)
+)
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until interrupted.")
+@click.option(
+    "--tail",
+    type=click.IntRange(0),
+    metavar="N",
+    help="Begin with only the last N lines (default: all lines).",
+)
+@click.pass_obj
+def logs(layout: Layout, component: str, follow: bool, tail: int | None) -> None:
+    """Print the cluster's own logs in time order.
+
+    COMPONENT is apiserver, scheduler, controllers, store, kubelet, runtime, proxy or dns, or a
+    process such as replica-1 or node-2. Without it, all logs of this machine are printed. For the
+    logs of pods, use `podling kubectl logs`.
+    """
+    with contextlib.closing(LogReader(layout, component)) as reader:
+        lines = reader.read()
+        _print(lines if tail is None else lines[max(0, len(lines) - tail) :])
+        with contextlib.suppress(KeyboardInterrupt):
+            while follow:
+                _print(Deadline(math.inf).wait_for(reader.read, lambda: "lines", POLL_SECONDS))
+
+
+def _print(lines: list[Line]) -> None:
+    """Logs quote what clients sent, which must not control the terminal."""
+    escaped = (_CONTROL_CHARACTERS.sub(lambda c: ascii(c[0])[1:-1], line.text) for line in lines)
+    click.echo("".join(f"{text}\n" for text in escaped), nl=False)

@@ -1,0 +1,70 @@
+"""Help and shell completion."""
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from podling.cli.main import main
+
+
+def commands(command=main, path="podling"):
+    yield path, command
+    if isinstance(command, click.Group):
+        context = click.Context(command)
+        for name in command.list_commands(context):
+            yield from commands(command.get_command(context, name), f"{path} {name}")
+
+
+def test_every_command_and_option_has_help():
+    without = [path for path, command in commands() if not command.help]
+    without += [
+        f"{path} {option.opts[0]}"
+        for path, command in commands()
+        for option in command.params
+        if isinstance(option, click.Option) and not option.hidden and not option.help
+    ]
+    assert not without
+
+
+def completions(line, **environment):
+    words = line.split(" ")
+    environment |= {"_PODLING_COMPLETE": "bash_complete", "COMP_WORDS": line}
+    environment["COMP_CWORD"] = str(len(words) - 1)
+    output = CliRunner().invoke(main, prog_name="podling", env=environment).output
+    return [each.removeprefix("plain,") for each in output.split()]
+
+
+def test_commands_flags_and_choices_are_completed():
+    assert completions("podling do") == ["down", "doctor"]
+    assert completions("podling up --max-") == ["--max-nodes", "--max-pods"]
+    assert completions("podling up --timings up") == ["upstream"]
+    assert completions("podling image a") == []  # `add` is an old, hidden spelling.
+
+
+def test_names_are_completed_from_the_chosen_cluster(tmp_path):
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "logs" / "node-7.log").touch()
+    assert completions("podling logs no", PODLING_DIR=str(tmp_path)) == ["node-7"]
+    assert completions(f"podling logs --dir {tmp_path} no") == ["node-7"]
+    assert completions(f"podling --dir {tmp_path} chaos kill le") == []  # There is no cluster.
+
+
+@pytest.mark.e2e
+@pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
+def test_bash_completes_with_the_printed_script():
+    script = """
+        eval "$(podling completion bash)"
+        COMP_WORDS=(podling stat) COMP_CWORD=1
+        _podling_completion podling
+        echo "${COMPREPLY[@]}"
+    """
+    path = f"{Path(sys.executable).parent}:/usr/bin:/bin"
+    done = subprocess.run(
+        ["bash", "-c", script], env={"PATH": path}, capture_output=True, check=True
+    )
+    assert done.stdout == b"status\n"
