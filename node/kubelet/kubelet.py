@@ -257,13 +257,17 @@ class Kubelet:
         self._node.changed()
 
     def _report_weak_isolation(self) -> None:
-        """Podling's runtime hides the cluster's folder and uses cgroups, or says why it cannot."""
+        """Record on the Node why the runtime cannot hide the cluster's directory or use cgroups.
+
+        These are lasting facts of the machine, which `podling up` states once, so they are not
+        Warning Events.
+        """
         node = self._own_node.get(self._config.node_name)
         if node is not None and self._facts.capabilities.get("mount_namespace") == "none":
             why = self._facts.capabilities.get("mount_namespace_reason", "")
-            self._recorder.event(node, "Warning", "ClusterFolderNotHidden", f"{NOT_HIDDEN}: {why}")
+            self._recorder.event(node, "Normal", "ClusterFolderNotHidden", f"{NOT_HIDDEN}: {why}")
         if node is not None and (why := self._facts.capabilities.get("cgroup_reason")):
-            self._recorder.event(node, "Warning", "CgroupsUnavailable", f"{NO_CGROUPS}: {why}")
+            self._recorder.event(node, "Normal", "CgroupsUnavailable", f"{NO_CGROUPS}: {why}")
 
     async def _bring_network_up(self) -> None:
         backoff = Backoff(first=0.1, cap=5.0, rng=self._rng)
