@@ -1,5 +1,5 @@
-"""The command line: a file for each group of commands.
+"""The command line, with a module for each group of commands.
 
-May live here: options, and what is printed. What a command does lives in `podling.launcher`, so
-that tests and the pytest plugin do the same without a terminal.
+This package holds options and output. The work itself is in `podling.launcher` and `podling.admin`,
+so that tests and the pytest plugin can do it without a terminal.
 """

@@ -1,4 +1,4 @@
-"""`podling apiserver`: the API server alone, with kube-apiserver's flags."""
+"""The command `podling apiserver`, which runs the API server alone with kube-apiserver's flags."""
 
 import importlib
 import os

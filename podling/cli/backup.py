@@ -1,4 +1,4 @@
-"""`podling backup`, and what `podling up --restore` does before it starts a cluster."""
+"""The command `podling backup`, and the restore step of `podling up --restore`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -42,9 +42,10 @@ from podling.cluster.waiting import Deadline
 def backup(
     layout: Layout, path: Path | None, every: float | None, keep: int, scheduled: bool
 ) -> None:
-    """Save the cluster's objects and keys to the file or folder PATH; not what is in volumes.
+    """Back up the cluster's objects and keys to the file or directory PATH.
 
-    Without PATH, to `backups` in the cluster's folder. `podling up --restore FILE` reads it.
+    The contents of volumes are not included. Without PATH, the backup goes to `backups` in the
+    cluster's directory. Restore it with `podling up --restore FILE`.
     """
     context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
     layout.check_owner()
@@ -74,7 +75,7 @@ def backup(
 
 
 def _follow(layout: Layout, planned: Schedule) -> None:
-    """Old backups go only when the new one is on disk."""
+    """Make a scheduled backup, and delete old ones only after the new one is on disk."""
     now = system_wall_clock()
     _save(layout, planned.next_file(now), planned)
     planned.prune()
@@ -89,10 +90,10 @@ def _save(layout: Layout, path: Path, planned: Schedule | None = None) -> None:
 @click.command()
 @click.pass_obj
 def restore(layout: Layout, path: Path, spec: ClusterSpec, given: set[str], new_keys: bool) -> None:
-    """A command of its own, so that `up` imports the store only when it has a backup to read."""
+    """Restore a backup. This is a separate command so that `up` imports the store only for it."""
     say(f"restoring {path}")
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
     with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
         former = archive.restore(layout, path, spec, given, new_keys=new_keys)
     if former is not None:
-        say(f"warning: no backups are scheduled any more; to go on as before: {former.command()}")
+        say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")

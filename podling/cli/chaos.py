@@ -1,4 +1,4 @@
-"""`podling chaos`: break things on purpose."""
+"""The command `podling chaos`, which injects faults."""
 
 from collections.abc import Callable
 
@@ -16,10 +16,11 @@ from podling.launcher.chaos.processes import Chaos
 
 @click.group()
 def chaos() -> None:
-    """Break parts of the cluster on purpose.
+    """Inject faults into the cluster.
 
-    TARGET is leader, follower, a replica (replica-2), a node (node-1; its pods go with it) or a
-    pod (pod/NAME).
+    kill, pause, resume and restart take a TARGET: `leader`, `follower`, a replica such as
+    replica-2, a node such as node-1 (including its pods), or pod/NAME. cut, delay and heal act on
+    the links between machines.
     """
 
 
@@ -68,7 +69,7 @@ _command("restart", "restarted", "Kill TARGET and start it again.")
 @click.option("--one-way", is_flag=True, help="Drop only the packets that this machine sends.")
 @click.pass_obj
 def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
-    """Drop every packet between this machine and MACHINES, until `heal`. Takes root."""
+    """Drop all packets between this machine and MACHINES, until `heal`. Needs root."""
     links.inject(local_cluster(layout), machines, Fault(loss=1.0, one_way=one_way))
     click.echo(f"cut the link to {', '.join(machines)}")
 
@@ -92,7 +93,7 @@ def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
 )
 @click.pass_obj
 def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> None:
-    """Delay and lose packets between this machine and MACHINES, until `heal`. Takes root."""
+    """Delay or drop packets between this machine and MACHINES, until `heal`. Needs root."""
     links.inject(local_cluster(layout), machines, Fault(by, loss / 100))
     click.echo(f"slowed the link to {', '.join(machines)}")
 
@@ -101,6 +102,6 @@ def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> 
 @directory
 @click.pass_obj
 def heal(layout: Layout) -> None:
-    """End what `cut` and `delay` did on this machine."""
+    """Remove the faults that `cut` and `delay` injected on this machine."""
     healed = links.heal(local_cluster(layout))
     click.echo(f"healed the link to {', '.join(healed)}" if healed else "no link was broken here")

@@ -1,4 +1,4 @@
-"""`podling up` and `down`: the life of a cluster."""
+"""The commands `podling up` and `podling down`."""
 
 import os
 import shlex
@@ -96,7 +96,7 @@ def up(
     cluster = local_cluster(layout).up(spec, timeout)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
-        click.echo("on up to two more machines, within an hour:")
+        click.echo("to add up to two more machines, run this on each within an hour:")
         click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
         if cluster.has_private_network:
             say(UNENCRYPTED)
@@ -116,7 +116,7 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
         try:
             context.invoke(load_command("podling.cli.maintenance:upgrade"))
         except click.ClickException as refusal:
-            say(f"warning: it keeps that version for now: {refusal.message}")
+            say(f"warning: the machine keeps that version for now: {refusal.message}")
 
 
 def announce(layout: Layout, cluster: Cluster) -> None:

@@ -1,4 +1,4 @@
-"""`podling conformance`: the conformance tests of Kubernetes, against any cluster."""
+"""The command `podling conformance`, which runs conformance tests against any cluster."""
 
 import importlib.util
 import os
@@ -13,7 +13,7 @@ from podling.cli.options import directory
 from podling.cluster.layout import Layout
 
 TEST_SECONDS = 300
-"""As in the tests' pytest.ini."""
+"""The timeout of one test, as in the tests' pytest.ini."""
 NEEDED = ("pytest", "pytest_timeout", "urllib3", "xdist")
 TESTS = Path(podling.__file__).with_name("conformance")
 
@@ -65,11 +65,12 @@ def conformance(
     patience: float,
     pytest_options: tuple[str, ...],
 ) -> None:
-    """Run the conformance tests of Kubernetes against a cluster, and print a table by SIG.
+    """Run Podling's port of the Kubernetes conformance tests against a cluster.
 
-    The levels: A, the API alone; C, and controllers; S, and pods that are scheduled; P, and real
-    processes in them; W, webhooks; R, root file systems and users; N, the pod network. Exits with 0
-    only if every test passed. What follows `--` is for pytest: -- -k watch --tb=short.
+    The results are printed by SIG, and the exit status is 0 only if every test passed. Each test
+    has a level that says what it needs: A, only the API; C, controllers; S, scheduled pods; P, real
+    processes in pods; W, webhooks; R, root file systems and users; N, the pod network. Arguments
+    after `--` go to pytest, as in: -- -k watch --tb=short
     """
     if missing := [name for name in NEEDED if importlib.util.find_spec(name) is None]:
         raise click.ClickException(

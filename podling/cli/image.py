@@ -1,4 +1,4 @@
-"""`podling image`: what pods run, from registries, archives and this machine itself."""
+"""The command `podling image`, which manages pulled, loaded and mapped images."""
 
 import asyncio
 import contextlib
@@ -31,15 +31,16 @@ from podling.node.images.registry import RegistryError
 from podling.node.images.registry_settings import RegistrySettings
 
 SCANNERS = {"trivy": ("rootfs", "{}"), "grype": ("dir:{}",)}
-"""With the arguments that make each scan the root file system at `{}`."""
+"""The supported scanners, with the arguments that make each scan the directory `{}`."""
 
 
 @click.group()
 def image() -> None:
-    """The images that pods run.
+    """Manage the images that pods run.
 
-    Nodes pull images and run them in their own files, except at the isolation level "process".
-    Everywhere, a name can also stand for a program of this machine, which starts at once.
+    Nodes pull images from registries and run containers in the image's file system, except at the
+    isolation level "process". At every level, `map` can make an image name run a program of this
+    machine instead, with nothing to build or pull.
     """
 
 
@@ -48,9 +49,10 @@ def image() -> None:
 @click.argument("name")
 @click.pass_obj
 def pull(layout: Layout, name: str) -> None:
-    """Fetch image NAME from its registry, with the login of `docker login` if there is one.
+    """Pull image NAME from its registry.
 
-    Docker's credential helpers, and the cluster's mirrors and insecure registries, apply.
+    This uses the credentials of `docker login`, Docker's credential helpers, and the cluster's
+    mirrors and insecure registries.
     """
     with _reported():
         reference = references.parse(name)
@@ -71,7 +73,7 @@ def pull(layout: Layout, name: str) -> None:
 )
 @click.pass_obj
 def load(layout: Layout, path: Path, name: str) -> None:
-    """Add the images of PATH: an archive of `docker save`, or an OCI layout."""
+    """Load the images in PATH, which is a `docker save` archive or an OCI layout."""
     with _reported():
         layout.create()
         for loaded in archives.load(ImageStore(layout.image_store), path, name):
@@ -106,9 +108,10 @@ def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
 @click.argument("options", nargs=-1, type=click.UNPROCESSED)
 @click.pass_obj
 def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
-    """Hand image NAME, unpacked, to a vulnerability scanner of this machine: Trivy or Grype.
+    """Scan image NAME for vulnerabilities with the installed Trivy or Grype.
 
-    OPTIONS and the exit code are the scanner's: scan web:1 --severity HIGH --exit-code 1
+    OPTIONS are passed to the scanner, and its exit status is returned. Example: podling image scan
+    web:1 --severity HIGH --exit-code 1
     """
     scanner = next(filter(shutil.which, SCANNERS), None)
     if scanner is None:
@@ -125,7 +128,7 @@ def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
 
 
 class _MapCommand(click.Command):
-    """Leaves --user and --path to COMMAND once that has begun, also where `--` is left out."""
+    """Passes --user and --path on to COMMAND once that has begun, even without `--`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         options, at, words = ("--user", "--path", "--dir"), 0, 0
@@ -159,7 +162,7 @@ class _MapCommand(click.Command):
 def map_image(
     layout: Layout, name: str, command: tuple[str, ...], user: str = "", paths: tuple[str, ...] = ()
 ) -> None:
-    """Let image NAME stand for COMMAND of this machine.
+    """Make image NAME run COMMAND, a program of this machine.
 
     \b
     podling image map web:1 -- python3 -m http.server
@@ -180,12 +183,16 @@ def map_image(
     click.echo(f"{name} runs: {_describe(mapped)}")
     if shadowed:
         remedy = f"podling image remove {name}"
-        click.echo(f"warning: a stored image of that name comes first; see: {remedy}", err=True)
+        click.echo(
+            f"warning: a stored image of that name takes precedence; see: {remedy}", err=True
+        )
     _say_where(layout)
 
 
 def _located(program: str) -> str:
-    """A container has another working directory, so `bin/manager` of this one becomes absolute."""
+    """Make a path such as `bin/manager` absolute, since a container has another working
+    directory.
+    """
     return os.path.abspath(program) if "/" in program and os.path.isfile(program) else program
 
 
@@ -200,7 +207,7 @@ def _describe(mapped: MappedImage) -> str:
 @click.argument("name")
 @click.pass_obj
 def remove(layout: Layout, name: str) -> None:
-    """Remove image NAME; containers that run it keep its files."""
+    """Remove image NAME. Running containers keep its files until they exit."""
     store = ImageStore(layout.image_store)
     with _reported():
         if (found := store.find(name)) is None:
@@ -217,7 +224,7 @@ def remove(layout: Layout, name: str) -> None:
 @directory
 @click.pass_obj
 def list_images(layout: Layout) -> None:
-    """Show the images: what they run, and their size if they have files of their own."""
+    """List the images with their commands, and the sizes of those that are not mapped."""
     with _reported():
         rows = [
             (_names(found), shlex.join([*found.config.entrypoint, *found.config.command]),
@@ -271,7 +278,7 @@ def _logins(reference: Reference) -> list[Credentials]:
 def _find(store: ImageStore, name: str) -> Image:
     found = store.find(name)
     if found is None:
-        raise InvalidImage(f"no image {name!r} with files of its own; see: podling image list")
+        raise InvalidImage(f"there is no pulled or loaded image {name!r}; see: podling image list")
     return found
 
 
@@ -281,7 +288,7 @@ def _names(found: Image) -> str:
 
 @contextlib.contextmanager
 def _reported() -> Iterator[None]:
-    """Errors for people."""
+    """Turn expected errors into one-line messages of the command."""
     try:
         yield
     except (LauncherError, InvalidImage, InvalidReference, RegistryError, OSError) as error:

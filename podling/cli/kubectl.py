@@ -1,4 +1,4 @@
-"""`podling kubectl`: the real kubectl, pointed at this cluster."""
+"""The command `podling kubectl`, which runs the real kubectl against this cluster."""
 
 import os
 from pathlib import Path
@@ -39,7 +39,10 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
 
 
 def _without_colon(path: Path) -> str:
-    """$KUBECONFIG is a list with colons; --kubeconfig would not reach kubectl's plugins."""
+    """Return a path without a colon, which separates entries in $KUBECONFIG.
+
+    The flag --kubeconfig is no alternative, because kubectl's plugins do not receive it.
+    """
     if os.pathsep not in str(path):
         return str(path)
     directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)

@@ -1,4 +1,4 @@
-"""`podling kubelet`: the kubelet alone, on any CRI runtime, with upstream's flags."""
+"""The command `podling kubelet`, which runs the kubelet alone with upstream's flags."""
 
 import fnmatch
 import importlib
@@ -30,12 +30,12 @@ PERCENT = click.IntRange(0, 100)
 
 
 def duration(text: str) -> float:
-    """A flag's value in seconds."""
+    """Parse a flag's duration, such as `1m30s`, into seconds."""
     return durations.parse(text)
 
 
 def size(text: str) -> int:
-    """A flag's value in bytes."""
+    """Parse a flag's quantity, such as `10Mi`, into bytes."""
     return quantity.parse(text).value()
 
 

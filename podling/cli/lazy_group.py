@@ -10,7 +10,7 @@ from podling.launcher.forking.preloading import preload
 
 
 class LazyGroup(click.Group):
-    """Knows of each command only where it is: `module:attribute`, by name, in the help's order."""
+    """A group that imports each command on first use. `places` maps names to `module:attribute`."""
 
     def __init__(self, *args: Any, places: Mapping[str, str], **rest: Any) -> None:
         super().__init__(*args, **rest)

@@ -44,6 +44,6 @@ def logs(layout: Layout, component: str, follow: bool, tail: int | None) -> None
 
 
 def _print(lines: list[Line]) -> None:
-    """Logs quote what clients sent, which must not control the terminal."""
+    """Print the lines with control characters escaped, since logs quote what clients sent."""
     escaped = (_CONTROL_CHARACTERS.sub(lambda c: ascii(c[0])[1:-1], line.text) for line in lines)
     click.echo("".join(f"{text}\n" for text in escaped), nl=False)

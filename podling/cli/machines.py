@@ -1,4 +1,4 @@
-"""`podling join`, `token`, `machine` and `kubeconfig`: a cluster over several machines."""
+"""The commands `podling join`, `token` and `machine`, for clusters of several machines."""
 
 import click
 
@@ -73,7 +73,7 @@ def join(layout: Layout, /, address: str, token: str, timeout: float, **machine:
 
 @click.group()
 def token() -> None:
-    """Tokens with which machines join."""
+    """Manage the tokens with which machines join."""
 
 
 @token.command()
@@ -104,7 +104,7 @@ def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
 @directory
 @click.pass_obj
 def list_tokens(layout: Layout) -> None:
-    """Show the tokens; their secrets are not kept."""
+    """List the tokens. Their secrets are not stored, so they cannot be shown."""
     rows = [("ID", "EXPIRES", "ADMITS", "USES LEFT", "USED BY")]
     for grant in Administration(layout, system_wall_clock, say).tokens():
         expired = grant.expiration <= system_wall_clock()
@@ -120,7 +120,7 @@ def list_tokens(layout: Layout) -> None:
 @click.argument("token_id", metavar="ID")
 @click.pass_obj
 def revoke(layout: Layout, token_id: str) -> None:
-    """Revoke a token; machines that joined with it stay."""
+    """Revoke a token. Machines that already joined with it stay in the cluster."""
     token_id = token_id.partition(".")[0]
     Administration(layout, system_wall_clock, say).revoke(token_id)
     click.echo(f"revoked {token_id}")
@@ -128,7 +128,7 @@ def revoke(layout: Layout, token_id: str) -> None:
 
 @click.group()
 def machine() -> None:
-    """The machines of a cluster; `podling status` lists them."""
+    """Manage the machines of a cluster. `podling status` lists them."""
 
 
 @machine.command()
@@ -136,14 +136,17 @@ def machine() -> None:
 @click.argument("name")
 @click.pass_obj
 def remove(layout: Layout, name: str) -> None:
-    """Remove a machine for good, with its replica and its Node. Drain one that still runs first."""
+    """Permanently remove a machine, with its replica and its Node.
+
+    If the machine is still running, drain its Node first.
+    """
     say(f"removing {name} from the store, and its Node")
     removed = Administration(layout, system_wall_clock, say).remove(name)
     click.echo(f"removed {name}, and revoked its certificates")
     if removed.has_node:
         say(
-            "what its local volumes held is gone: delete their PersistentVolumeClaims and the pods "
-            "that use them, so that those get new ones"
+            "the data of its local volumes is gone: delete their PersistentVolumeClaims and the "
+            "pods that use them, so that new volumes are provisioned"
         )
     if removed.has_replica:
         say(

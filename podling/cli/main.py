@@ -1,4 +1,4 @@
-"""`podling`: the command line. Commands are small; what they do lives in `podling.launcher`."""
+"""The entry point of the `podling` command, and the list of its subcommands."""
 
 from pathlib import Path
 from typing import Any
@@ -52,7 +52,7 @@ COMMANDS = {name: place for places in SECTIONS.values() for name, place in place
 
 
 class MainGroup(LazyGroup):
-    """All commands there are."""
+    """The top-level command, which lists its subcommands in sections."""
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         command = super().get_command(ctx, cmd_name)
@@ -69,7 +69,7 @@ class MainGroup(LazyGroup):
                 formatter.write_dl(rows)
 
     def invoke(self, ctx: click.Context) -> Any:
-        """A refusal or an unusable file is reported in a line; what else goes wrong is a defect."""
+        """Run the subcommand, and report expected errors in one line instead of a traceback."""
         try:
             return super().invoke(ctx)
         except BrokenPipeError:

@@ -1,4 +1,4 @@
-"""`podling install`, `supervise` and `upgrade`: a machine over reboots and releases."""
+"""The commands `podling install`, `supervise` and `upgrade`."""
 
 import os
 import pwd
@@ -25,9 +25,9 @@ from podling.launcher.local_cluster import LocalCluster
 from podling.node.runtime.shim import protocol
 
 SYSTEMD_RUNS = Path("/run/systemd/system")
-"""sd_booted(3)."""
+"""This directory exists if the machine was booted with systemd (sd_booted(3))."""
 LINGERING = Path("/var/lib/systemd/linger")
-"""Has a file for each user whose services start at boot."""
+"""This directory has a file for each user whose services start at boot."""
 TIMEOUT = 300.0
 
 
@@ -42,10 +42,10 @@ TIMEOUT = 300.0
 )
 @click.pass_obj
 def install(layout: Layout, unit: str) -> None:
-    """Have systemd start this machine's part of the cluster at boot, and restart what ends.
+    """Install a systemd service that starts the cluster at boot and restarts its processes.
 
-    Root gets a system service, every other user a service of their own. What runs is restarted
-    once, pods too, so that it belongs to the service and no longer to your login. The service
+    Root gets a system service, and any other user a user service. Running processes and pods are
+    restarted once, so that they belong to the service instead of your login session. The service
     keeps this shell's PATH, proxy variables, SSL_CERT_FILE and SSL_CERT_DIR.
     """
     cluster_file.load(layout.cluster_file)
@@ -77,7 +77,7 @@ def install(layout: Layout, unit: str) -> None:
 
 
 def _check_unit(layout: Layout, name: str, path: Path) -> None:
-    """It may replace only the unit of this cluster, or of one that is gone."""
+    """Refuse an invalid unit name, or one that belongs to another cluster that still exists."""
     if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
         raise click.ClickException(f"--unit takes letters, digits and dashes, not {name!r}")
     if path.exists():
@@ -105,7 +105,7 @@ def _run(*command: str) -> None:
 @directory
 @click.pass_obj
 def supervise(layout: Layout) -> None:
-    """Stay in the foreground and start whatever ends, until `podling down`."""
+    """Run in the foreground and restart any process that exits, until `podling down`."""
     cluster_file.load(layout.cluster_file)
     layout.create()
     try:
@@ -133,7 +133,10 @@ def supervise(layout: Layout) -> None:
 )
 @click.pass_obj
 def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None:
-    """Restart this machine with the version of Podling that is installed now; its pods go on."""
+    """Restart this machine's processes with the installed version of Podling.
+
+    Pods keep running unless the new version cannot adopt them; --plan says so beforehand.
+    """
     launcher = local_cluster(layout)
     cluster = launcher.load()
     if cluster.machine is None and not certificates:
@@ -154,7 +157,7 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     step = upgrades.step(next(s for s in states if s.machine.uid == me.uid), states, release)
     if step.obstacles and not force:
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
-    say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas go on'}")
+    say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas keep serving'}")
     launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
     click.echo(f"{me.name} runs {__version__}")
 

@@ -32,7 +32,7 @@ def directory(function: Function) -> Function:
 
 
 def duration(text: str) -> float:
-    """The type of an option such as `--ttl 1h30m`; its value is seconds."""
+    """Parse the value of an option such as `--ttl 1h30m` into seconds."""
     return durations.parse(text)
 
 

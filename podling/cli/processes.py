@@ -1,4 +1,4 @@
-"""`podling server` and `podling node`: one process of a cluster, in the foreground.
+"""The commands `podling server` and `podling node`, which run one process in the foreground.
 
 `podling up` forks the same processes from its fork server, which is quicker and gives replicas a
 shared listener. These commands are for other process supervisors.
@@ -27,10 +27,10 @@ from podling.launcher.forking.processes import Processes
 @click.argument("name")
 @click.pass_obj
 def server(layout: Layout, name: str) -> None:
-    """Run replica NAME (such as replica-1) of a cluster in the foreground.
+    """Run replica NAME, such as replica-1, of an existing cluster in the foreground.
 
-    It listens at its own address only, as cluster.yaml has it. Its store is started beside it
-    unless it runs, and ends with it.
+    The replica listens only on its own address from cluster.yaml. If its store is not running, the
+    store is started too, and stops with it.
     """
     _check(layout, name)
     store = 0
@@ -50,9 +50,10 @@ def server(layout: Layout, name: str) -> None:
 @click.argument("name")
 @click.pass_obj
 def node(layout: Layout, name: str) -> None:
-    """Run the agent of node NAME (such as node-1) in the foreground.
+    """Run the node process NAME, such as node-1, of an existing cluster in the foreground.
 
-    Its shim, which owns the pods, is started beside it unless it runs, and outlives it.
+    If the node's shim, which owns the processes of its pods, is not running, it is started too. The
+    shim and the pods keep running when this command stops.
     """
     _check(layout, name)
     if process_lock.holder(layout.lock(shim_of(name))) is None:
@@ -74,7 +75,7 @@ def _check(layout: Layout, name: str) -> None:
 
 
 def _start_beside(layout: Layout, name: str) -> int:
-    """In a process of its own, forked while this one has no threads and no event loop."""
+    """Fork the process `name`. Call this before any thread or event loop is started."""
     pid = os.fork()
     if pid == 0:
         os.setsid()

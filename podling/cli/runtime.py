@@ -1,4 +1,4 @@
-"""`podling runtime`: the container runtime alone, for crictl or any kubelet."""
+"""The command `podling runtime`, which runs the container runtime alone."""
 
 import sys
 from ipaddress import IPv4Network
@@ -16,7 +16,7 @@ from podling.programs.standalone.runtime.runtime_process import RuntimeOptions
 
 
 def pod_cidr(text: str) -> IPv4Network:
-    """A flag's value; raises ValueError."""
+    """Parse the value of --pod-cidr. Raises ValueError."""
     network = IPv4Network(text)
     if not 17 <= network.prefixlen <= 29:
         raise ValueError(f"{text} is not between /17 and /29")
@@ -57,10 +57,10 @@ def runtime(
     insecure_registry: str,
     nri_socket: Path | None,
 ) -> None:
-    """Serve CRI without a cluster, for crictl or a kubelet.
+    """Run the container runtime without a cluster, serving CRI to crictl or a kubelet.
 
-    SIGTERM or Ctrl-C stops its containers, too. They outlive a crash, and the next start adopts
-    them. Images are those of `podling image`.
+    SIGTERM or Ctrl-C also stops the containers. If the runtime crashes they keep running, and the
+    next start adopts them. It uses the images of `podling image`.
     """
     read_only_python.execute(sys.orig_argv[1:])
     state = layout.root / "runtime"

@@ -1,4 +1,4 @@
-"""`podling simulate`: whole systems in one process, on virtual time, decided by a seed."""
+"""The command `podling simulate`, which runs deterministic simulations."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -20,7 +20,7 @@ from podling.simulate.store.shrinking import shrink
 
 @click.group()
 def simulate() -> None:
-    """Run whole systems on virtual time, with every fault there is, decided by a seed."""
+    """Run deterministic simulations with injected faults, on virtual time."""
 
 
 @simulate.command()
@@ -80,10 +80,10 @@ def store(  # noqa: PLR0913 - one for each option
     replayed: Path | None,
     save: Path | None,
 ) -> None:
-    """Members of the store under crashes, partitions, failing disks and clocks that drift.
+    """Simulate the store under crashes, partitions, failing disks and drifting clocks.
 
-    Checks all the time what Raft and etcd promise, and at the end whether what clients saw is
-    linearizable. The same seed and steps give the same run, to the byte of its trace.
+    The guarantees of Raft and etcd are checked throughout, and the clients' history is checked for
+    linearizability at the end. The same seed and steps give exactly the same run.
     """
     bug = BUGS[inject] if inject is not None else None
     for schedule in _schedules(seed, steps, seeds, replayed):
@@ -133,10 +133,10 @@ def store(  # noqa: PLR0913 - one for each option
 def cluster(
     seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, inject: str | None
 ) -> None:
-    """Scheduler and controllers that are killed at their writes, lose responses, and lag behind.
+    """Simulate the scheduler and controllers under kills, lost responses and stale caches.
 
-    Each scenario must create nothing twice, and end in the same state as without faults. The same
-    seed gives the same run, to the byte of its trace.
+    In each scenario, no object may be created twice, and the final state must be the same as
+    without faults. The same seed gives exactly the same run.
     """
     killed: Counter[str] = Counter()
     for number in _seeds(seed, seeds):
@@ -177,6 +177,6 @@ def _schedules(
 def _tell_violation(outcome: Outcome, shown: Outcome) -> None:
     click.echo(f"  violated: {outcome.violation}")
     if shown is not outcome:
-        click.echo(f"  as it is with {len(shown.schedule.events)} events: {shown.violation}")
+        click.echo(f"  reduced to {len(shown.schedule.events)} events: {shown.violation}")
         for event in shown.schedule.events:
             click.echo(f"    {event}")

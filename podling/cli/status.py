@@ -1,4 +1,4 @@
-"""`podling status`: which processes run, which replica leads, and what is wrong."""
+"""The command `podling status`."""
 
 import dataclasses
 import json
@@ -27,7 +27,7 @@ OVERDUE = "scheduled backups are overdue; see the log of the first replica's sto
 @click.option("--check", is_flag=True, help="Exit with status 1 if something is wrong.")
 @click.pass_obj
 def status(layout: Layout, output: str, check: bool) -> None:
-    """Show the replicas, nodes and machines, and name what is wrong with its remedy."""
+    """Show the replicas, nodes and machines, and any problems with their remedies."""
     strays.check_none(layout)
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
     host = health.observe(layout, cluster)
@@ -101,7 +101,7 @@ def _text(seen: ClusterStatus) -> str:
 
 
 def aligned(rows: Sequence[Sequence[str]]) -> list[str]:
-    """The lines of a table, as kubectl prints one."""
+    """Format rows as the aligned lines of a table, as kubectl does."""
     widths = [max(len(cell) for cell in column) + 3 for column in zip(*rows, strict=True)]
     return [
         "".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()

@@ -1,4 +1,4 @@
-"""`podling store`: one member of the store, alone, with etcd's flags; and commands for its files.
+"""The command `podling store`, which runs one store member alone with etcd's flags.
 
 The flags are checked before anything heavy is imported, so that a mistake is reported at once.
 """
@@ -40,7 +40,7 @@ class FlagOption(SectionOption):
         super().__init__(names, **rest)
 
     def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
-        """Without former names."""
+        """Return the help entry without the flag's former names."""
         record = super().get_help_record(ctx)
         if record is None:
             return None
@@ -50,7 +50,7 @@ class FlagOption(SectionOption):
         return names, text
 
     def resolve_envvar_value(self, ctx: click.Context) -> str | None:
-        """With a file of flags, the environment does not count (etcd: --config-file)."""
+        """Ignore environment variables if --config-file is given, as etcd does."""
         return None if ctx.params.get(CONFIG_FILE) else super().resolve_envvar_value(ctx)
 
 
@@ -83,7 +83,7 @@ def _options() -> Iterator[FlagOption]:
 
 
 def _tell_version(context: click.Context, _option: click.Parameter, asked: bool) -> None:
-    """In etcd's form, for scripts."""
+    """Print the version in etcd's format, which scripts parse."""
     if asked:
         click.echo(f"etcd Version: {VERSION}\nPodling Version: {__version__}")
         context.exit()
@@ -111,7 +111,7 @@ def _option(each: "Field[Any]") -> FlagOption:
 
 
 def _metavar(each: "Field[Any]") -> str:
-    """What stands for the value in the help."""
+    """Return the placeholder for the flag's value in the help."""
     if isinstance(each.default, bool):
         return "[=BOOL]"
     if isinstance(each.default, int):
@@ -144,7 +144,7 @@ def _run(context: click.Context, /, config_file: str, **values: Any) -> None:
 
 
 def _given(context: click.Context, values: dict[str, Any]) -> set[str]:
-    """The flags that the user wrote; raises UsageError for one in the environment as well."""
+    """Return the flags that the user set. Raises UsageError if one is also in the environment."""
     given = set()
     for name in values:
         source = context.get_parameter_source(name)
@@ -160,7 +160,7 @@ def _given(context: click.Context, values: dict[str, Any]) -> set[str]:
 
 
 def _warn_of_ignored(context: click.Context, config_file: str, values: dict[str, Any]) -> None:
-    """etcd says nothing of it but that it reads the file."""
+    """Warn about the flags and variables that --config-file overrides; etcd stays silent."""
     ignored = [
         f"--{name.replace('_', '-')}"
         for name in values

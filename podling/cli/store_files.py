@@ -1,6 +1,6 @@
-"""`podling store inspect`, `snapshot` and `recover`: a member's files, with etcd's flag names.
+"""The commands `podling store inspect`, `snapshot` and `recover`, with etcd's flag names.
 
-Each is small; what it does lives in `controlplane.store.offline`.
+They work on a member's files, by means of `podling.controlplane.store.offline`.
 """
 
 import json
@@ -37,7 +37,7 @@ EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 @contextmanager
 def _told() -> Iterator[None]:
-    """What cannot be done is reported in one line."""
+    """Turn expected errors into one-line messages of the command."""
     try:
         yield
     except (OfflineError, DataDirectoryError, LauncherError) as error:
@@ -45,7 +45,7 @@ def _told() -> Iterator[None]:
 
 
 def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wanted:
-    """FROM:TO, either of which may be left out; or one index."""
+    """Parse FROM:TO, where either may be omitted, or a single index."""
     if value is None:
         return None
     first, colon, last = value.partition(":")
@@ -73,10 +73,10 @@ def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wa
 )
 @click.pass_context
 def inspect(context: click.Context, directory: Path, entries: Wanted, output: str) -> None:
-    """Tell what the data directory DIRECTORY holds, and what is wrong with it.
+    """Show the contents and any damage of the data directory DIRECTORY.
 
-    Changes nothing, and takes no lock: the member may run. Ends with 1 if no member would start on
-    the directory.
+    This changes nothing and takes no lock, so the member may be running. The exit status is 1 if a
+    member could not start from the directory.
     """
     with _told():
         found = inspection.inspect(OsDisk(), directory)
@@ -90,7 +90,7 @@ def inspect(context: click.Context, directory: Path, entries: Wanted, output: st
 
 @click.group()
 def snapshot() -> None:
-    """Save the state of a store to a file, look at it, make a new cluster of it."""
+    """Save, check and restore snapshots of a store."""
 
 
 @snapshot.command()
@@ -137,7 +137,7 @@ def snapshot() -> None:
     help="Seconds to wait for each response of the member.",
 )
 def save(file: Path, endpoints: str, command_timeout: float, **access: Any) -> None:
-    """Save the state that a member has now to FILE."""
+    """Save a snapshot of a running member to FILE."""
     with _told():
         endpoint = _endpoint(endpoints, **access)
         size = snapshot_download.save(OsDisk(), endpoint, file, command_timeout)
@@ -181,7 +181,7 @@ def _endpoint(
     help="Output format, as in etcdctl.",
 )
 def status(file: Path, write_out: str) -> None:
-    """Check the saved FILE and tell hash, revision, number of keys and size."""
+    """Verify the snapshot FILE, and print its hash, revision, number of keys and size."""
     with _told():
         found = saved_snapshot.status(OsDisk(), file)
     for line in _STATUS_FORMATS[write_out](found):
@@ -243,9 +243,9 @@ def restore_command(
     initial_advertise_peer_urls: str,
     **options: Any,
 ) -> None:
-    """Make the data directory of a member of a new cluster, which begins with the saved FILE.
+    """Create the data directory of one member of a new cluster from the snapshot FILE.
 
-    To be done for each member, with the same FILE and the same --initial-cluster.
+    Run this for each member, with the same FILE and the same --initial-cluster.
     """
     with _told():
         cluster = etcd_urls.parse_cluster("initial-cluster", initial_cluster)
@@ -284,11 +284,11 @@ def restore_command(
 def recover(
     context: click.Context, directory: Path | None, data_dir: Path | None, force_new_cluster: bool
 ) -> None:
-    """Make a cluster of one of the stopped member whose data are in DIRECTORY.
+    """Turn the stopped member in DIRECTORY into a new cluster with only that member.
 
-    For when the majority of a cluster is lost for good. Take the member with the longest log (see
-    `podling store inspect`): what none of its entries says is lost. The other members must never
-    be started again; add new ones, with empty directories.
+    Use this when a majority of the members is lost permanently. Choose the member with the longest
+    log (see `podling store inspect`), because writes that are not in its log are lost. Never start
+    the other members again; add new ones with empty data directories.
     """
     path = data_dir or directory
     if path is None or (data_dir and directory and data_dir != directory):
@@ -298,7 +298,7 @@ def recover(
         if not decided.is_done and force_new_cluster:
             _carry_out(decided)
     if decided.is_done:
-        click.echo(f"{path} is a cluster of {decided.identity} alone already: nothing to do")
+        click.echo(f"{path} is already a cluster with only {decided.identity}: nothing to do")
     elif force_new_cluster:
         click.echo("done: start the member, then add new ones to it")
     else:
@@ -372,7 +372,7 @@ _STATUS_FORMATS: dict[str, Callable[[SnapshotStatus], Sequence[str]]] = {
 
 
 def _bytes(size: float) -> str:
-    """As etcdctl tells sizes: 820 B, 2.1 MB."""
+    """Format a size as etcdctl does, such as 820 B or 2.1 MB."""
     for unit in ("B", "kB", "MB", "GB"):
         if size < 1000 or unit == "GB":
             break

@@ -48,9 +48,10 @@ def design(
     former: Cluster | None = None,
     network: str = "",
 ) -> tuple[Cluster, socket.socket]:
-    """A new cluster on `network` (a /16) or on loopback, and its API listener, bound already.
+    """Choose the addresses of a new cluster, and return it with its bound API listener.
 
-    One that is restored has the network of the `former` one: its Services have addresses there.
+    `network` is a private /16, or empty for loopback. A restored cluster keeps the network of the
+    `former` one, because its Services have addresses there.
     """
     listener = _listen_anywhere(rng) if former is None else listen(former)
     prefix = network.removesuffix(".0.0/16") or listener.getsockname()[0].removesuffix(".0.1")
@@ -71,7 +72,7 @@ def design(
 
 
 def another_node(cluster: Cluster) -> NodeEntry:
-    """A node beside those of the cluster."""
+    """Return the entry for an additional, autoscaled node."""
     taken = {node.name for node in cluster.nodes}
     number = next(n for n in range(1, 255) if f"node-{n}" not in taken)
     address = f"{cluster.network.rpartition('.0.0/')[0]}.254.{number}"
@@ -79,17 +80,17 @@ def another_node(cluster: Cluster) -> NodeEntry:
 
 
 def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
-    """The one node of a machine, at the address that the machine advertises."""
+    """Return the entry for a machine's only node, at the address that the machine advertises."""
     return replace(_node(name, cluster.api_address), address=address, kubelet_port=KUBELET_PORT)
 
 
 def grpc_target(cluster: Cluster) -> str:
-    """Where gRPC clients on this machine reach a replica that runs."""
+    """Return the address at which gRPC clients on this machine reach any running replica."""
     return f"{cluster.api_address}:{GRPC_PORT}"
 
 
 def listen(cluster: Cluster) -> socket.socket:
-    """The API listener of a cluster that has its addresses already; raises AddressError."""
+    """Bind the API listener of an existing cluster. Raises AddressError."""
     listener = _try_listen(cluster.api_address, cluster.api_port)
     if listener is None:
         raise AddressError(
@@ -144,7 +145,7 @@ def _try_listen(address: str, port: int) -> socket.socket | None:
 
 
 def is_free(address: str, port: int) -> bool:
-    """Whether a TCP server could listen there; asking keeps none from doing so."""
+    """Return whether a TCP server could listen there. The test does not block such a server."""
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
         try:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

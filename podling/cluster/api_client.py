@@ -15,23 +15,23 @@ ERROR_TEXT_MAX = 500
 
 
 class ProbeError(Exception):
-    """No answer, or not the one that was hoped for."""
+    """A request got no response, or an error status."""
 
     def __init__(self, text: str, status: int = 0, message: str = "") -> None:
         super().__init__(text)
         self.status = status
-        """Of HTTP; 0 if there was no answer."""
+        """The HTTP status code; 0 if there was no response."""
         self.message = message or text
-        """What the server said, if it did."""
+        """The error message of the server, if it sent one."""
 
 
 @dataclass(frozen=True, slots=True)
 class ApiProbe:
-    """Asks as the cluster's administrator."""
+    """A blocking HTTPS client, by default with the administrator's certificate."""
 
     tls: ssl.SSLContext
     source: str = ""
-    """The address to connect from; empty: as the routes have it."""
+    """The local address to connect from; if empty, the kernel chooses it."""
 
     @classmethod
     def of(cls, layout: Layout) -> "ApiProbe":
@@ -40,18 +40,18 @@ class ApiProbe:
         return cls(tls)
 
     def get(self, address: str, port: int, path: str, timeout: float) -> bytes:
-        """The body of a 200 answer; raises ProbeError."""
+        """Return the body of a successful response. Raises ProbeError."""
         return self.send("GET", address, port, path, b"", timeout)
 
     def send(
         self, method: str, address: str, port: int, path: str, body: bytes, timeout: float
     ) -> bytes:
-        """`ProbeSession.request`, on a connection of its own."""
+        """Send one request on a new connection; see `ProbeSession.request`."""
         with self.session(timeout) as session:
             return session.request(method, address, port, path, body)
 
     def session(self, timeout: float) -> "ProbeSession":
-        """For several requests, each to be answered in `timeout` seconds."""
+        """Open a session for several requests, each with a timeout in seconds."""
         return ProbeSession(self.tls, timeout, self.source)
 
     def get_json(self, address: str, port: int, path: str, timeout: float) -> Any:
@@ -61,8 +61,8 @@ class ApiProbe:
 class ProbeSession:
     """Sends requests over keep-alive connections.
 
-    A TLS handshake costs either side a millisecond of CPU; of that, a cluster that is starting and
-    is asked every few milliseconds whether it has started has none to spare.
+    A TLS handshake costs each side a millisecond of CPU, which would slow down a starting cluster
+    that is polled every few milliseconds.
     """
 
     def __init__(self, tls: ssl.SSLContext, timeout: float, source: str = "") -> None:
@@ -79,11 +79,11 @@ class ProbeSession:
             connection.close()
 
     def get(self, address: str, port: int, path: str) -> bytes:
-        """The body of a 200 answer; raises ProbeError."""
+        """Return the body of a successful response. Raises ProbeError."""
         return self.request("GET", address, port, path)
 
     def request(self, method: str, address: str, port: int, path: str, body: bytes = b"") -> bytes:
-        """As `get`, for any method; `body` is JSON."""
+        """Send a request with a JSON `body`, and return the response's body. Raises ProbeError."""
         connection = self._connections.get((address, port))
         if connection is None:
             connection = http.client.HTTPSConnection(
@@ -107,7 +107,7 @@ class ProbeSession:
 
 
 def _message(body: bytes) -> str:
-    """What an answer says to people: the message of a Status, or the text as it is."""
+    """Return the message of a Status response, or else the beginning of the body as text."""
     try:
         return str(json.loads(body)["message"])
     except (ValueError, KeyError, TypeError):

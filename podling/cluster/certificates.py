@@ -1,8 +1,8 @@
-"""The cluster's own certificate authority and the certificates it signs.
+"""The cluster's certificate authority (CA) and the certificates that it signs.
 
-Keys are ECDSA P-256: made in well under a millisecond, accepted by every TLS client of the field.
-Subjects follow Kubernetes' x509 authentication: the common name is the user, each organisation a
-group (Kubernetes documentation, "Authenticating", X.509 client certificates).
+Keys are ECDSA P-256, which are generated in well under a millisecond and accepted by all common TLS
+clients. Subjects follow Kubernetes' X.509 authentication: the common name is the user, and each
+organization is a group (Kubernetes documentation, "Authenticating").
 """
 
 import datetime
@@ -24,9 +24,9 @@ from podling.cluster.private_files import write_private
 
 LIFETIME = datetime.timedelta(days=3650)
 P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
-"""Of the curve SECP256R1 (FIPS 186-4, section D.1.2.3)."""
+"""The order of the curve SECP256R1 (FIPS 186-4, section D.1.2.3)."""
 BACKDATE = datetime.timedelta(days=1)
-"""A peer's clock may be behind, or ours ahead by a time zone until it is set."""
+"""Certificates are valid from this long ago, since clocks may be off by as much as a time zone."""
 
 
 class CredentialsError(LauncherError):
@@ -35,12 +35,12 @@ class CredentialsError(LauncherError):
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """Whom a certificate speaks for, and under which names it may be reached."""
+    """The identity in a certificate, and the names and addresses for which it is valid."""
 
     common_name: str
     organisations: Sequence[str] = ()
     addresses: Sequence[str] = ()
-    """IP addresses of its server side."""
+    """The IP addresses for which the certificate is valid as a serving certificate."""
     host_names: Sequence[str] = ()
 
 
@@ -54,16 +54,16 @@ class Authority:
         self._key = key
         self._clock = clock
         self.lifetime = LIFETIME
-        """Of the certificates that it signs."""
+        """The lifetime of the certificates that this CA signs."""
 
     @classmethod
     def create(cls, name: str, clock: WallClock) -> "Authority":
-        """A new self-signed authority."""
+        """Create a self-signed CA."""
         return cls._self_signed(name, ec.generate_private_key(ec.SECP256R1()), clock)
 
     @classmethod
     def of_secret(cls, name: str, secret: bytes, clock: WallClock) -> "Authority":
-        """The authority derived from `secret`."""
+        """Return the CA whose key is derived from `secret`."""
         # 64 random-looking bytes modulo the order of the curve are as good as a drawn number.
         drawn = int.from_bytes(hashlib.sha512(b"podling authority\0" + secret).digest(), "big")
         number = drawn % (P256_ORDER - 1) + 1
@@ -90,7 +90,7 @@ class Authority:
 
     @classmethod
     def load(cls, certificate: Path, key: Path, clock: WallClock) -> "Authority":
-        """An authority from its PEM files; raises OSError or ValueError."""
+        """Load a CA from its PEM files. Raises OSError or ValueError."""
         loaded = serialization.load_pem_private_key(key.read_bytes(), password=None)
         if not isinstance(loaded, ec.EllipticCurvePrivateKey):
             raise ValueError(f"{key} is not an elliptic-curve key")
@@ -103,7 +103,7 @@ class Authority:
     def load_or_create(
         cls, name: str, certificate: Path, key: Path, clock: WallClock, remedy: str
     ) -> "Authority":
-        """The one in these files, made if there is neither. Raises CredentialsError."""
+        """Load the CA from these files, or create it if neither exists. Raises CredentialsError."""
         if not certificate.exists() and not key.exists():
             authority = cls.create(name, clock)
             authority.save(certificate, key)
@@ -138,7 +138,7 @@ class Authority:
 
     @property
     def pem(self) -> bytes:
-        """Its certificate, for those who are to trust it."""
+        """The CA certificate in PEM, for clients to trust."""
         return _pem(self._certificate)
 
     def issue(self, subject: Subject, certificate: Path, key: Path) -> None:
@@ -163,12 +163,14 @@ class Authority:
         return reason
 
     def sign(self, subject: Subject) -> tuple[bytes, bytes]:
-        """A certificate for both ends of TLS, and its new key, as PEM texts."""
+        """Return a new certificate for client and server use, and its new key, both in PEM."""
         private = ec.generate_private_key(ec.SECP256R1())
         return self._certify(subject, private.public_key()), _key_pem(private)
 
     def sign_request(self, subject: Subject, request: str) -> str:
-        """A certificate of `subject` for the key of a CSR; both are PEM. Raises ValueError."""
+        """Sign a certificate for `subject` with the key of a CSR. Both are PEM. Raises
+        ValueError.
+        """
         parsed = x509.load_pem_x509_csr(request.encode())
         key = parsed.public_key()
         if not isinstance(key, ec.EllipticCurvePublicKey) or not parsed.is_signature_valid:
@@ -196,17 +198,19 @@ class Authority:
         return _pem(builder.sign(self._key, hashes.SHA256()))
 
     def check(self, subject: Subject, certificate: Path, key: Path) -> None:
-        """Raise ValueError, with the reason, unless `issue` may have written these files."""
+        """Raise ValueError with the reason unless the files are a valid pair from this CA for
+        `subject`.
+        """
         private = serialization.load_pem_private_key(key.read_bytes(), password=None)
         found = x509.load_pem_x509_certificate(certificate.read_bytes())
         if found.public_key() != private.public_key():
-            raise ValueError("the key is another one's")
+            raise ValueError("the key belongs to another certificate")
         if found.subject != _name(subject):
             raise ValueError(f"it is for {found.subject.rfc4514_string()}")
         try:
             found.verify_directly_issued_by(self._certificate)
         except (InvalidSignature, TypeError) as error:
-            raise ValueError("another authority signed it") from error
+            raise ValueError("another CA signed it") from error
         if missing := set(_alternative_names(subject)) - set(_named(found)):
             names = ", ".join(sorted(str(name.value) for name in missing))
             raise ValueError(f"it does not name {names}")
@@ -223,7 +227,7 @@ def _out_of_date(certificate: x509.Certificate, now: float) -> str:
 
 
 def signing_request(key: Path) -> str:
-    """A CSR (PKCS #10, PEM) for the key in that file, which is made if it is not there."""
+    """Return a CSR in PEM for the key in the file, which is generated if it does not exist."""
     if not key.exists():
         write_private(key, _key_pem(ec.generate_private_key(ec.SECP256R1())), durable=True)
     private = serialization.load_pem_private_key(key.read_bytes(), password=None)
@@ -240,15 +244,15 @@ def key_id(request: str) -> str:
 
 
 def validity(certificate: Path) -> tuple[float, float]:
-    """Its notBefore and notAfter, in seconds since the epoch. Raises OSError or ValueError."""
+    """Return a certificate's notBefore and notAfter in Unix time. Raises OSError or ValueError."""
     found = x509.load_pem_x509_certificate(certificate.read_bytes())
     return found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp()
 
 
 def ensure_token_key(path: Path) -> bytes:
-    """The key that signs the tokens of service accounts, PEM; made if it is not there.
+    """Return the PEM key that signs ServiceAccount tokens, generating it if it does not exist.
 
-    Raises CredentialsError for a file that holds none: making another one would end every token.
+    A damaged file raises CredentialsError, because a new key would invalidate every token.
     """
     if not path.exists():
         write_private(path, _key_pem(ec.generate_private_key(ec.SECP256R1())), durable=True)
@@ -258,7 +262,7 @@ def ensure_token_key(path: Path) -> bytes:
     except (OSError, TypeError, ValueError) as error:
         raise CredentialsError(
             f"{path}, which signs the tokens of service accounts, cannot be used ({error}): "
-            "restore it, or remove it, and a new one is made that ends all tokens"
+            "restore it, or remove it to get a new key, which invalidates all tokens"
         ) from None
     return pem
 

@@ -1,7 +1,7 @@
-"""`cluster.yaml`: what the cluster consists of, and where each part listens.
+"""Reads and writes `cluster.yaml`, which lists a cluster's processes, addresses and settings.
 
-It is written once, when the cluster is made, and read by every process of it. Ports and addresses
-are chosen then and kept, so that kubeconfigs and bookmarks stay good over restarts.
+Every process of the cluster reads it. Ports and addresses are chosen at creation and then kept, so
+that kubeconfigs and bookmarks stay valid across restarts.
 """
 
 import dataclasses
@@ -30,15 +30,15 @@ VERSION = 1
 SHIM_SUFFIX = "-shim"
 STORE_SUFFIX = "-store"
 HOLLOW_NODES = "hollow-nodes"
-"""The process of all hollow nodes, and its identity."""
+"""The name of the process that runs all hollow nodes, and of its certificate."""
 HOLLOW_LABEL = "podling.io/hollow"
 AGENT = "machine"
-"""The agent of a machine in a cluster that has several, and its identity."""
+"""The name of the machine agent's process, and of its certificate."""
 NETWORK_PREFIX_MAX = 24
-"""A smaller network cannot be parted into services, pods, nodes and replicas."""
+"""A smaller network cannot be divided among Services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
 REMEDY = "restore it, or start over with: podling down --purge"
-"""For a file that is lost. One that has a mistake is to be corrected."""
+"""The advice for a missing file. A file with a mistake should be corrected instead."""
 
 
 class ClusterFileError(LauncherError):
@@ -51,14 +51,14 @@ class ReplicaEntry:
 
     name: str
     member_id: int
-    """Its identity in Raft; never used again for another."""
+    """The replica's Raft member ID, which is never reused."""
     address: str
     api_port: int
-    """HTTPS, for those who want just this replica."""
+    """The HTTPS port of this replica alone."""
     peer_port: int
-    """Raft over gRPC."""
+    """The port on which the replica speaks Raft over gRPC."""
     grpc_port: int
-    """`podling.cluster.v1`, health and reflection."""
+    """The port of the gRPC API `podling.cluster.v1`, with health and reflection."""
 
     @property
     def api_url(self) -> str:
@@ -76,26 +76,26 @@ class ReplicaEntry:
 
 @dataclass(frozen=True, slots=True)
 class NodeEntry:
-    """One node agent."""
+    """One node of the cluster."""
 
     name: str
     address: str
     kubelet_port: int
     dns_port: int
-    """53 where this user may bind it, so that a resolver file can name the address alone."""
+    """The port of the node's DNS server: 53 if this user may bind it, as resolv.conf needs."""
     autoscaled: bool = False
-    """Whether it came because pods did not fit, and goes when it has nothing to do."""
+    """Whether the autoscaler added this node, and so may remove it when it is idle."""
 
 
 @dataclass(frozen=True, slots=True)
 class MachineEntry:
-    """This machine, in a cluster that has several."""
+    """This machine's entry in a cluster of several machines."""
 
     name: str
     address: str
     uid: str
     joined: bool
-    """False on the machine that began the cluster."""
+    """False on the machine that created the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,11 +104,13 @@ class Cluster(Settings):
 
     version: int
     cluster_id: int
-    """Bound into every replica's data directory and every peer connection."""
+    """The cluster's ID, which every data directory and peer connection is checked against."""
     network: str
-    """The cluster's own part of the loopback network, such as 127.23.0.0/16, or a private one."""
+    """The cluster's /16: a part of the loopback network, such as 127.23.0.0/16, or a private
+    one.
+    """
     api_address: str
-    """Where any replica answers on this machine; always a loopback address."""
+    """The loopback address at which this machine reaches any replica."""
     api_port: int
     dns_address: str
     timings: str
@@ -118,8 +120,9 @@ class Cluster(Settings):
     machine: MachineEntry | None = None
     """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
     established: bool = False
-    """Whether all was Ready once. From then on each replica has a log, and an empty data directory
-    is a loss, which must not take part under the old name."""
+    """Whether the cluster has been Ready before. From then on, an empty data directory means that a
+    replica lost its data, and it must not rejoin under its old identity.
+    """
 
     @property
     def api_url(self) -> str:
@@ -132,12 +135,12 @@ class Cluster(Settings):
 
     @property
     def service_network(self) -> str:
-        """The lower quarter of the cluster's network."""
+        """The range of cluster IPs, which is the first quarter of the cluster's network."""
         return str(next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2)))
 
     @property
     def pod_network(self) -> str:
-        """The second quarter; each node is assigned a part of it."""
+        """The range of pod IPs, which is the second quarter. Each node gets a part of it."""
         return str(list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1])
 
     @property
@@ -152,12 +155,16 @@ class Cluster(Settings):
 
     @property
     def node_cidr_mask_size(self) -> int:
-        """24, or less where a node's pods need more addresses."""
+        """The prefix length of each node's pod range: 24, or less if `max_pods` needs more
+        addresses.
+        """
         return min(24, 32 - (self.max_pods + 2).bit_length())
 
     @property
     def load_balancer_network(self) -> str:
-        """Without a pool, the start of the third quarter: only the cluster's machines reach it."""
+        """The range of LoadBalancer IPs: the pool, or else the start of the network's third
+        quarter.
+        """
         third = list(ipaddress.IPv4Network(self.network).subnets(prefixlen_diff=2))[2]
         return self.load_balancer_pool or str(next(third.subnets(prefixlen_diff=4)))
 
@@ -189,17 +196,17 @@ class Cluster(Settings):
 
 
 def store_of(replica: str) -> str:
-    """The process that has the replica's data, and agrees with the others."""
+    """Return the name of the replica's store process, which holds its data and runs Raft."""
     return f"{replica}{STORE_SUFFIX}"
 
 
 def shim_of(node: str) -> str:
-    """The process that owns the pods of that node."""
+    """Return the name of the node's shim process, which owns the processes of its pods."""
     return f"{node}{SHIM_SUFFIX}"
 
 
 def member_of(process: str) -> str:
-    """The replica or node that the process belongs to: what people start, stop and break."""
+    """Return the replica or node that a process belongs to, as users name it in commands."""
     return process.removesuffix(STORE_SUFFIX).removesuffix(SHIM_SUFFIX)
 
 
@@ -211,7 +218,7 @@ _PARSERS: dict[str, Callable[[str], object]] = {
     "network": ipaddress.ip_network,
     **{row.name: row.check for row in STORED if row.check},
 }
-"""What raises ValueError for a wrong value of each key."""
+"""For each key, a function that raises ValueError if its value is wrong."""
 
 
 def _named(entries: tuple[Entry, ...], name: str) -> Entry:
@@ -235,7 +242,7 @@ def load(path: Path) -> Cluster:
 
 
 def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Cluster:
-    """The content of the file at `path`; raises ClusterFileError.
+    """Parse the text of the cluster file at `path`. Raises ClusterFileError.
 
     `ignore_unknown` is for the file of another machine, which may run the next release.
     """
@@ -261,7 +268,7 @@ def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Clus
 
 
 def _cluster(content: dict[str, Any]) -> Cluster:
-    """Raises ValueError, which names the key."""
+    """Build a Cluster from parsed YAML. Raises ValueError, which names the key."""
     parts: dict[str, Any] = {"machine": None, "oidc": NO_OIDC}
     for key, entry_type in ("replicas", ReplicaEntry), ("nodes", NodeEntry):
         if not isinstance(content.get(key), list):
@@ -280,7 +287,9 @@ def _cluster(content: dict[str, Any]) -> Cluster:
 
 
 def _build(part: type[Part], content: Any, prefix: str) -> Part:
-    """`prefix` is the way to its keys, such as `nodes[0].`."""
+    """Build one dataclass from a map. `prefix` is its path in error messages, such as
+    `nodes[0].`.
+    """
     if not isinstance(content, dict):
         raise ValueError(f"{prefix.rstrip('.')} must be a map")
     fields = {field.name: field for field in dataclasses.fields(part)}
@@ -304,7 +313,7 @@ def _build(part: type[Part], content: Any, prefix: str) -> Part:
 
 
 def _check(cluster: Cluster) -> None:
-    """Raises ValueError: processes would die of it one by one, and less clearly."""
+    """Raise ValueError for values that would otherwise crash processes with less clear errors."""
     entries: list[ReplicaEntry | NodeEntry] = [*cluster.replicas, *cluster.nodes]
     known = [entry.name for entry in entries]
     for name in known:
@@ -324,7 +333,7 @@ def _check(cluster: Cluster) -> None:
 
 
 def save(cluster: Cluster, path: Path) -> None:
-    """Write the file in one step: readers see the old or the new one."""
+    """Replace the file atomically, so that readers see either the old or the new content."""
     content = dataclasses.asdict(cluster) | {
         "replicas": [dataclasses.asdict(entry) for entry in cluster.replicas],
         "nodes": [dataclasses.asdict(entry) for entry in cluster.nodes],

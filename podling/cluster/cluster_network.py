@@ -1,7 +1,7 @@
-"""Whether a cluster has a private network with namespaces, or a part of 127.0.0.0/8.
+"""Chooses and sets up a cluster's network: a private one with namespaces, or loopback.
 
-That is decided once, when the cluster is made, since its objects and certificates hold addresses.
-A private network exists on the machine while `podling up` or any process of the cluster holds it.
+The choice is made once, at creation, since objects and certificates contain addresses. A private
+network exists on the machine as long as `podling up` or any process of the cluster holds it.
 """
 
 import contextlib
@@ -25,7 +25,7 @@ POOL_PREFIX_MIN = 20
 
 
 class ClusterNetwork:
-    """The launcher's hold on it, until `close`."""
+    """Keeps a cluster's private network in existence, until `close`."""
 
     def __init__(self, layout: Layout, rng: random.Random, say: Callable[[str], None]) -> None:
         self._folder = _folder(layout)
@@ -51,7 +51,9 @@ class ClusterNetwork:
             return ""
 
     def prove(self, network: str) -> str:
-        """As `choose`, for the network of a cluster that this machine joins or restores."""
+        """Like `choose`, but for the given network of a cluster that this machine joins or
+        restores.
+        """
         return network if IPv4Network(network).is_loopback else self.choose(network)
 
     def hold(self, network: str) -> None:
@@ -72,7 +74,7 @@ class ClusterNetwork:
             self._router = None
 
     def remove(self) -> None:
-        """When no process is left."""
+        """Remove the network's links. Call this after all processes have stopped."""
         if self._folder.exists():
             with contextlib.suppress(OSError):  # The kernel does the same a moment later.
                 shared_router.remove_links(self._folder)
@@ -93,7 +95,10 @@ class ClusterNetwork:
 
 
 def router(layout: Layout, network: str) -> Router | None:
-    """Held from now until this process ends; None in loopback mode. Raises LauncherError."""
+    """Return the network's router, held until this process exits; None in loopback mode.
+
+    Raises LauncherError.
+    """
     return _acquire_once(_folder(layout), network)
 
 
@@ -103,7 +108,7 @@ def check_pool(text: str) -> None:
         if not text or (IPv4Network(text).prefixlen >= POOL_PREFIX_MIN and text[:2] != "0."):
             return
     raise LauncherError(
-        f"--load-balancer-pool {text}: wanted an IPv4 range of at most /{POOL_PREFIX_MIN} "
+        f"--load-balancer-pool {text}: expected an IPv4 range of at most /{POOL_PREFIX_MIN} "
         "that is free on the machines' network, such as 192.168.1.240/28"
     )
 
@@ -114,7 +119,7 @@ def _parse_network(text: str) -> IPv4Network:
         if network.prefixlen == 16 and any(map(network.subnet_of, PRIVATE)):
             return network
     raise LauncherError(
-        f"--network {text}: wanted {AUTO}, {LOOPBACK} or a private /16, such as 10.44.0.0/16"
+        f"--network {text}: expected {AUTO}, {LOOPBACK} or a private /16, such as 10.44.0.0/16"
     )
 
 
@@ -135,7 +140,7 @@ _acquire_once = functools.cache(_acquire)
 
 
 def _unavailable(network: str, error: OSError) -> LauncherError:
-    remedy = "run as root" if isinstance(error, PermissionError) else "change that"
+    remedy = "run as root" if isinstance(error, PermissionError) else "remove that obstacle"
     return LauncherError(
         f"cannot set up the cluster's network {network}: {error.strerror}; "
         f"{remedy}, or make the cluster with --network {LOOPBACK}"

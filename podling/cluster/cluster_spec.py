@@ -1,4 +1,4 @@
-"""A new cluster: what is asked for, and the `cluster.yaml` that comes of it."""
+"""Defines `ClusterSpec`, and turns one into the files of a new cluster."""
 
 import contextlib
 import random
@@ -57,7 +57,10 @@ def etcd_files(layout: Layout) -> dict[str, Path]:
 def design(
     spec: ClusterSpec, rng: random.Random, network: ClusterNetwork, former: Cluster | None = None
 ) -> tuple[Cluster, socket.socket]:
-    """The cluster and its API listener; `former`: the one it is restored from. LauncherError."""
+    """Plan a new cluster, and return it with its bound API listener. Raises LauncherError.
+
+    `former` is the cluster of the backup, if one is being restored.
+    """
     _validate(spec)
     chosen = network.choose(spec.network) if former is None else network.prove(former.network)
     cluster, listener = addresses.design(
@@ -77,7 +80,7 @@ def design(
 
 
 def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
-    """Write the files of a cluster that was designed; with the last one it exists."""
+    """Write the files of a planned cluster. `cluster.yaml` comes last, and marks it as existing."""
     for name, copy in etcd_files(layout).items():
         if (source := getattr(spec, name)) is not None:
             write_private(copy, source.read_bytes(), durable=True)
@@ -102,7 +105,7 @@ def _validate(spec: ClusterSpec) -> None:
             "one node at most: add more with `podling join`"
         )
     if spec.name and not spec.advertise:
-        raise LauncherError("--name is for a machine among others: give --advertise, too")
+        raise LauncherError("--name is only for a cluster of several machines: add --advertise")
     _validate_etcd(spec)
 
 

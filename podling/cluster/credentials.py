@@ -1,4 +1,4 @@
-"""The identities of a cluster: which certificates there are, and the administrator's kubeconfig."""
+"""Issues the certificates of a cluster's identities, and the administrator's kubeconfig."""
 
 import datetime
 import ipaddress
@@ -18,17 +18,17 @@ SCHEDULER = "scheduler"
 CONTROLLERS = "controller-manager"
 KUBELET_CLIENT = "apiserver-kubelet-client"
 SERVICE_ACCOUNTS = "sa"
-"""Its key signs the tokens of service accounts; it has no certificate."""
+"""The name of the key that signs ServiceAccount tokens. It has no certificate."""
 MASTERS = "system:masters"
 REPLICAS = "podling:replicas"
 MACHINES = "podling:machines"
 MACHINE_UID = "podling:machine-uid:"
-"""Begins the group that all certificates of one machine have, by which they are revoked."""
+"""The prefix of a group in all certificates of one machine, by which they are revoked."""
 REGISTRAR = "registrar.podling.invalid"
 """A DNS name that only the agents of replicas have: join tokens are sent to no other server."""
 ADMINISTRATOR = Subject("kubernetes-admin", [MASTERS])
 MACHINE_LIFETIME = datetime.timedelta(days=365)
-"""Of certificates in a cluster over several machines, whose agents rotate them."""
+"""The lifetime of certificates in a cluster of several machines, whose agents rotate them."""
 
 API_HOST_NAMES = (
     "localhost",
@@ -40,10 +40,10 @@ API_HOST_NAMES = (
 
 
 def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[str], None]) -> None:
-    """Write every certificate that is missing, and the kubeconfig; keep those that are good.
+    """Write the kubeconfig and every missing certificate, and keep the valid ones.
 
-    All can be made again from the authority, so what is damaged or foreign is replaced,
-    and reported to `say`. Raises CredentialsError.
+    The CA can issue all of them again, so a damaged or foreign one is replaced and reported to
+    `say`. Raises CredentialsError.
     """
     if cluster.replicas:
         signer = authority(layout, cluster, clock)
@@ -67,7 +67,7 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
 
 
 def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
-    """The cluster's, made if there is none. Raises CredentialsError."""
+    """Load the cluster's CA, or create it. Raises CredentialsError."""
     remedy = "start over with: podling down --purge"
     found = Authority.load_or_create(
         "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, remedy
@@ -78,7 +78,7 @@ def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
 
 
 def renew(layout: Layout, cluster: Cluster, clock: WallClock) -> None:
-    """Sign every certificate again. The keys stay, so no reader finds a pair that does not fit."""
+    """Sign every certificate again. The keys stay, so no reader ever finds a mismatched pair."""
     signer = authority(layout, cluster, clock)
     for name, subject in _identities(cluster):
         request = certificates.signing_request(layout.key(name))
@@ -86,7 +86,10 @@ def renew(layout: Layout, cluster: Cluster, clock: WallClock) -> None:
 
 
 def machine_identities(machine: Machine) -> dict[str, Subject]:
-    """Those that a joining machine requests. Only a replica's kubeconfig is an administrator's."""
+    """Return the identities for which a joining machine gets certificates.
+
+    On a machine without a replica, the kubeconfig has the agent's identity, not an administrator's.
+    """
     identities = {AGENT: _agent(machine, registrar=machine.has_replica)}
     if machine.has_node:
         identities[machine.node_name] = _node(machine.node_name, machine.address)
@@ -96,7 +99,9 @@ def machine_identities(machine: Machine) -> dict[str, Subject]:
 
 
 def replica_files(layout: Layout) -> dict[str, str]:
-    """What every replica must have in `pki`, by name: each signs certificates and tokens."""
+    """Return the files in `pki` that every replica needs to sign certificates and tokens, by
+    name.
+    """
     files = layout.key("ca"), layout.key(SERVICE_ACCOUNTS), *(layout.pki / n for n in ETCD_FILES)
     return {file.name: file.read_text() for file in files if file.exists()}
 
@@ -163,6 +168,9 @@ def _administrator_access(layout: Layout, cluster: Cluster) -> kubeconfigs.Acces
 
 
 def portable_kubeconfig(signer: Authority, replicas: Sequence[ReplicaEntry]) -> dict[str, object]:
-    """An administrator's, with a context for each replica; it outlasts this machine's removal."""
+    """Return an administrator's kubeconfig with a context for each replica.
+
+    It stays valid if this machine is removed from the cluster.
+    """
     access = kubeconfigs.Access.embedded(signer.pem, *signer.sign(ADMINISTRATOR))
     return kubeconfigs.content({each.name: each.api_url for each in replicas}, access)

@@ -1,4 +1,4 @@
-"""The logins of `docker login`: those in its config.json, and those of its credential helpers."""
+"""Reads the credentials of `docker login`, from config.json and from credential helpers."""
 
 import json
 import os
@@ -17,7 +17,7 @@ from podling.node.images.references import DEFAULT_REGISTRY, Reference
 HUB: Final = "https://index.docker.io/v1/"
 """The name under which Docker keeps the login of docker.io."""
 HELPER_SECONDS: Final = 120.0
-"""Long enough to type the passphrase of a keyring."""
+"""The timeout of a credential helper, long enough to type the passphrase of a keyring."""
 
 
 class LoginError(LauncherError):
@@ -52,7 +52,7 @@ def _read(path: Path) -> _Config:
 
 
 def _ask(program: str, server: str) -> Credentials:
-    """The protocol is that of github.com/docker/docker-credential-helpers."""
+    """Get credentials from a helper, by the protocol of docker/docker-credential-helpers."""
     try:
         done = subprocess.run(
             [program, "get"],

@@ -1,8 +1,8 @@
-"""The base of everything that the launcher refuses or fails to do."""
+"""The base classes of errors that commands show to users."""
 
 
 class LauncherError(Exception):
-    """Its text tells a person what happened, and what to do; the command line prints just that."""
+    """An expected failure. Its message says what happened and what to do, and is printed as is."""
 
 
 class ClusterError(LauncherError):

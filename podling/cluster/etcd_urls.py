@@ -1,7 +1,7 @@
-"""URLs of members, as etcd's flags have them: scheme, host and port, and nothing else. Pure.
+"""Parses member URLs in etcd's flags, which have only a scheme, a host and a port.
 
-Clients may also be served at a socket in the file system: unix:///run/store.sock, or unixs:// with
-TLS. Without the third slash the path is relative to the working directory, as in etcd.
+Clients may also be served on a Unix socket: unix:///run/store.sock, or unixs:// with TLS. Without
+the third slash, the path is relative to the working directory, as in etcd.
 
 Source: etcd, client/pkg/types (NewURLs, NewURLsMap).
 """
@@ -17,27 +17,27 @@ from podling.cluster.errors import LauncherError
 LOCALHOST = "localhost"
 SECURE = {"http": False, "https": True}
 SECURE_SOCKETS = {"unix": False, "unixs": True}
-"""Schemes, and whether they are of TLS."""
+"""The URL schemes, and whether each uses TLS."""
 PATH_BYTES_MAX = 107
-"""Of a socket's path; the system takes no more."""
+"""The kernel's limit on the length of a Unix socket's path."""
 
 
 class UrlError(LauncherError):
-    """A flag has what is no URL of a member; the text says which, and what is wrong."""
+    """A flag's value is not a valid member URL. The message names the flag and the mistake."""
 
 
 @dataclass(frozen=True, slots=True)
 class Url:
-    """Where to listen, or where to be found."""
+    """A URL on which a member listens, or which it advertises."""
 
     text: str
-    """As it was written; members are recognised by it."""
+    """The URL exactly as it was written, by which members are identified."""
     secure: bool
     host: str
-    """Empty if it is a socket's."""
+    """The host; empty for a Unix socket."""
     port: int
     path: Path | None = None
-    """Of a socket in the file system."""
+    """The path, if this is the URL of a Unix socket."""
 
     @property
     def scheme(self) -> str:
@@ -45,7 +45,7 @@ class Url:
 
     @property
     def address(self) -> str:
-        """`host:port`, as sockets and gRPC have it; or `unix:path`, as gRPC has it."""
+        """The address in gRPC's form: `host:port` or `unix:path`."""
         if self.path is not None:
             return f"unix:{quote(str(self.path))}"
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
@@ -64,9 +64,9 @@ class Url:
 
 
 def parse(flag: str, text: str, *, sockets: bool = False) -> tuple[Url, ...]:
-    """The URLs of `text`, parted by commas; raises UrlError, which names `flag`.
+    """Parse comma-separated URLs. Raises UrlError, which names `flag`.
 
-    `sockets`: paths of sockets are taken, too.
+    With `sockets`, URLs of Unix sockets are accepted too.
     """
     parts = (part.strip() for part in text.split(","))
     return tuple(_url(flag, part, sockets=sockets) for part in parts if part)
@@ -106,7 +106,7 @@ def _socket(flag: str, text: str, parts: SplitResult) -> Url:
 
 
 def parse_listen(flag: str, text: str, *, sockets: bool = False) -> tuple[Url, ...]:
-    """URLs to listen on: an address of this machine, or localhost, which is 127.0.0.1 then."""
+    """Parse URLs to listen on. Each host must be an IP address, or localhost for 127.0.0.1."""
     return tuple(_here(flag, url) for url in parse(flag, text, sockets=sockets))
 
 
@@ -125,7 +125,7 @@ def _here(flag: str, url: Url) -> Url:
 
 
 def parse_cluster(flag: str, text: str) -> dict[str, tuple[Url, ...]]:
-    """The members of NAME=URL,NAME=URL,...; one with several URLs comes several times."""
+    """Parse NAME=URL,... into the URLs of each member. A name may be repeated."""
     found: dict[str, list[Url]] = {}
     for part in text.split(","):
         name, equals, url = part.strip().partition("=")
@@ -141,4 +141,4 @@ def parse_cluster(flag: str, text: str) -> dict[str, tuple[Url, ...]]:
 def _check_unique(flag: str, urls: Sequence[str]) -> None:
     for url in urls:
         if urls.count(url) > 1:
-            raise UrlError(f"--{flag}: {url} is there twice; each member has URLs of its own")
+            raise UrlError(f"--{flag}: {url} is listed twice; each member needs its own URLs")

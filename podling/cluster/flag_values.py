@@ -1,4 +1,4 @@
-"""What several commands take as the values of flags, checked; an error names the flag."""
+"""Parses and checks flag values for several commands. Errors name the flag."""
 
 from pathlib import Path
 
@@ -11,7 +11,7 @@ class SettingsError(LauncherError):
 
 
 def duration(flag: str, text: str) -> float:
-    """In seconds. Raises SettingsError."""
+    """Parse a duration such as `1m30s` into seconds. Raises SettingsError."""
     try:
         return durations.parse(text)
     except ValueError as error:
@@ -19,16 +19,16 @@ def duration(flag: str, text: str) -> float:
 
 
 def path(text: str) -> Path | None:
-    """None if the flag is not given."""
+    """Return the flag's value as a path, or None if it is empty."""
     return Path(text).expanduser() if text else None
 
 
 def check_pair(
     certificate_flag: str, certificate: Path | None, key_flag: str, key: Path | None
 ) -> None:
-    """Raises SettingsError unless both are given, or neither."""
+    """Raise SettingsError if only one of a certificate and its key is given."""
     if (certificate is None) != (key is None):
         there, missing = (
             (certificate_flag, key_flag) if key is None else (key_flag, certificate_flag)
         )
-        raise SettingsError(f"--{there} needs --{missing} beside it")
+        raise SettingsError(f"--{there} also needs --{missing}")

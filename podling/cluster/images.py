@@ -1,4 +1,4 @@
-"""`D/images.yaml`: what an image name stands for on this machine.
+"""Reads and writes `images.yaml`, which maps image names to programs of this machine.
 
     nginx:1.27: [/usr/sbin/nginx, -g, "daemon off;"]
     shop/cart: [/srv/cart/.venv/bin/python, -m, cart]
@@ -32,7 +32,7 @@ from podling.node.images.mapped_images import MappedImage
 VERSION = 2
 
 Stamp = tuple[int, int]
-"""Inode and modification time: both change when the file is replaced."""
+"""A file's inode and modification time, which both change when it is replaced."""
 
 
 class ImageError(LauncherError):
@@ -40,9 +40,9 @@ class ImageError(LauncherError):
 
 
 class ImageTable(Mapping[str, MappedImage]):
-    """The table of one cluster, read again whenever the file has changed.
+    """The mapped images of one cluster. The file is read again whenever it has changed.
 
-    Looking into it raises ImageError while the file is damaged.
+    Lookups raise ImageError while the file is damaged.
     """
 
     def __init__(self, layout: Layout) -> None:
@@ -61,12 +61,12 @@ class ImageTable(Mapping[str, MappedImage]):
         return len(self._current())
 
     def add(self, name: str, command: Sequence[str]) -> None:
-        """Add an image, or replace the one of that name; makes the cluster's folder if need be."""
+        """Add or replace a mapped image. This creates the cluster's directory if necessary."""
         with self._changing() as images:
             images[name] = command if isinstance(command, MappedImage) else MappedImage(command)
 
     def remove(self, name: str) -> None:
-        """Raises ImageError if there is none of that name."""
+        """Remove a mapped image. Raises ImageError if there is none of that name."""
         if name not in self:
             raise ImageError(f"no image {name!r}; see: podling image list")
         with self._changing() as images:
@@ -74,7 +74,7 @@ class ImageTable(Mapping[str, MappedImage]):
 
     @contextlib.contextmanager
     def _changing(self) -> Iterator[dict[str, MappedImage]]:
-        """The table as it is now, to be changed; written when the block ends."""
+        """Yield the current table under a lock, and write it back when the block ends."""
         self._layout.create()
         with locked(self._layout.busy("images")):
             self._stamp = None  # a file that was just replaced may look like the one before
@@ -119,7 +119,7 @@ class _Entry(Struct, forbid_unknown_fields=True):
 
 
 def _parse(content: Any) -> dict[str, MappedImage]:
-    """Raises ValueError, which names the key."""
+    """Build the table from the file's content. Raises ValueError, which names the key."""
     entries = config_fields.convert(content, dict[str, Any])
     # In version 1, `version` is the name of an image like any other.
     if isinstance(entries.get("version", []), list):

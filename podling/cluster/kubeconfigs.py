@@ -25,19 +25,19 @@ class Access:
 
     @classmethod
     def embedded(cls, authority: bytes, certificate: bytes, key: bytes) -> Self:
-        """From PEM texts: the kubeconfig works wherever it is copied to."""
+        """Embed the PEM data, so that the kubeconfig works wherever it is copied."""
         user = {"client-certificate-data": _data(certificate), "client-key-data": _data(key)}
         return cls({"certificate-authority-data": _data(authority)}, user)
 
     @classmethod
     def files(cls, authority: Path, certificate: Path, key: Path) -> Self:
-        """Relative paths start at the kubeconfig's folder."""
+        """Refer to files. Relative paths start at the kubeconfig's directory."""
         user = {"client-certificate": str(certificate), "client-key": str(key)}
         return cls({"certificate-authority": str(authority)}, user)
 
 
 def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
-    """A context for each of the URLs in `servers`, by name; the first is the current one."""
+    """Return a kubeconfig with a context for each named URL in `servers`; the first is current."""
     return {
         "apiVersion": "v1",
         "kind": "Config",
@@ -54,12 +54,15 @@ def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
 
 
 def write(path: Path, server: str, access: Access) -> None:
-    """A new kubeconfig, which only its owner can read."""
+    """Write a new kubeconfig that only its owner can read."""
     write_private(path, yaml.safe_dump(content({CLUSTER: server}, access)))
 
 
 def update(path: Path, access: Access) -> bool:
-    """Put `access` into what `write` made, and keep all else. False: it is missing or damaged."""
+    """Replace the credentials in a kubeconfig from `write`, and keep everything else.
+
+    Returns False if the file is missing or damaged.
+    """
     try:
         found = config_files.parse(path.read_bytes())
         if found["kind"] != "Config":

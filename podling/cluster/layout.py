@@ -1,6 +1,6 @@
-"""Where everything of one cluster lives: one folder, by default `~/.podling`.
+"""The paths of a cluster's files, all in one directory, by default `~/.podling`.
 
-cluster.yaml                 the launcher's one truth: replicas, nodes, addresses, ports
+cluster.yaml                 the replicas, nodes, addresses, ports and settings
 kubeconfig                   the administrator's, for kubectl and every other client
 machines.json                the other machines, if the cluster has several
 backups/, backups.json       backups, unless they go elsewhere, and their schedule
@@ -10,11 +10,11 @@ pki/NAME.crt, pki/NAME.key   one certificate for each identity
 pki/sa.key                   signs the tokens of service accounts
 data/NAME/                   a replica's log and snapshots; a node's pods and their state
 data/volumes/DRIVER/         the volumes that claims are bound to
-logs/NAME.log                what each process says; older parts are NAME.log.1 and NAME.log.2
+logs/NAME.log                each process's log; older parts are NAME.log.1 and NAME.log.2
 run/NAME.lock                held by the running process, holds its pid
 run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
-run/NAME.busy                held by who writes a file that several write
+run/NAME.busy                held briefly by a process that writes a shared file
 run/*.sock                   sockets between processes of this machine
 """
 
@@ -31,13 +31,13 @@ from podling.cluster.errors import LauncherError
 from podling.compat import old_names
 
 SOCKET_PATH_MAX = 107
-"""Bytes of a Unix socket's path (unix(7): sun_path holds 108 with its final zero)."""
+"""The maximum length of a Unix socket's path in bytes (unix(7): 108 with the final zero)."""
 PROCESS_NAME_MAX = 24
 FOLDERS = ("pki", "data", "logs", "run")
 LAUNCHER = "launcher"
-"""The `busy` lock of whoever starts or stops processes."""
+"""The name of the `busy` lock that a command holds while it starts or stops processes."""
 ADMIN = "admin"
-"""The administrator's identity."""
+"""The name of the administrator's certificate and key."""
 OWN_FILES = (
     "cluster.yaml",
     "kubeconfig",
@@ -48,13 +48,13 @@ OWN_FILES = (
 )
 """Files that only the cluster's own processes write, never its pods."""
 ETCD_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
-"""In `pki`, each if the etcd of `--etcd-servers` needs it."""
+"""The copies in `pki` of the TLS files for an external etcd. Each is optional."""
 OPEN_FILES = "/proc/self/fd"
-"""Linux shows a process its open files and folders there."""
+"""The directory in which Linux lists the open file descriptors of a process."""
 
 
 class DirectoryError(LauncherError):
-    """The folder cannot hold a cluster; the text says why and what to do."""
+    """The directory cannot hold a cluster. The message says why and what to do."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,12 +81,12 @@ class Layout:
 
     @property
     def service(self) -> Path:
-        """The command that starts the service of `podling install`."""
+        """The file with the command that starts the systemd service of `podling install`."""
         return self.root / "service"
 
     @property
     def service_environment(self) -> Path:
-        """Variables of that service which hold passwords."""
+        """The file with those environment variables of the systemd service that hold passwords."""
         return self.root / "service.env"
 
     @property
@@ -116,12 +116,12 @@ class Layout:
 
     @property
     def volumes(self) -> Path:
-        """What claims hold; all nodes of the cluster see it."""
+        """The directory of PersistentVolume data, which all nodes of this machine share."""
         return self.data("volumes")
 
     @property
     def image_store(self) -> Path:
-        """Pulled images, for all nodes of this machine."""
+        """The directory of pulled images, which all nodes of this machine share."""
         return self.root / "images"
 
     def log(self, name: str) -> Path:
@@ -134,36 +134,37 @@ class Layout:
         return self.root / "run" / f"{name}.version"
 
     def paused(self, name: str) -> Path:
-        """Holds the role in which `podling chaos pause` found that replica."""
+        """Return the file that records which role a replica had when `podling chaos` paused it."""
         return self.root / "run" / f"{name}.paused"
 
     def ready(self, name: str) -> Path:
         return self.root / "run" / f"{name}.ready"
 
     def busy(self, name: str) -> Path:
-        """A lock that is held for a moment, by who writes (`private_files.locked`)."""
+        """Return the lock file that is held briefly during a write (see `private_files.locked`)."""
         return self.root / "run" / f"{name}.busy"
 
     def socket(self, name: str) -> Path:
-        """The socket as its server names it: relative, because every process runs in `root`.
+        """Return the path of a socket relative to `root`, where every process of the cluster runs.
 
-        A Unix socket's path is short by law, and a test's temporary folder is not.
+        The kernel limits the length of a socket's path, and a test's temporary directory may be
+        long.
         """
         return Path("run") / f"{name}.sock"
 
     def shim_state(self, node: str) -> Path:
-        """Where the node's shim remembers its processes."""
+        """Return the directory in which the node's shim records its processes."""
         return self.data(node) / "shim"
 
     def kubelet_directories(self, node: str = "*") -> list[Path]:
-        """Volumes may be mounted in them: release them before removal."""
+        """Return the kubelets' directories. Unmount the volumes in them before removing them."""
         return list(self.root.glob(f"data/{node}/kubelet"))
 
     @contextlib.contextmanager
     def reach(self, name: str) -> Iterator[str]:
-        """The same socket as a process with another working directory reaches it.
+        """Yield a path by which a process in another working directory can connect to a socket.
 
-        A path that is too long for a socket is shortened by way of its opened folder.
+        A path that is too long for a socket is shortened through a descriptor of its directory.
         """
         path = self.root / self.socket(name)
         if len(os.fsencode(path)) <= SOCKET_PATH_MAX:
@@ -176,18 +177,18 @@ class Layout:
             os.close(folder)
 
     def has_traces(self) -> bool:
-        """Whether a cluster is or was here: it may have been copied without `run`, or removed."""
+        """Return whether a cluster is or was here, even if it was copied or removed in part."""
         run, mounts = self.root / "run", self.kubelet_directories("node-*")
         return run.exists() or self._is_cluster() or bool(mounts)
 
     def has_data(self) -> bool:
-        """Whether a replica or a node has left some; volumes do not count."""
+        """Return whether a replica or a node has data here. Volumes do not count."""
         return any(each != self.volumes for each in (self.root / "data").iterdir())
 
     def create(self, *, any_owner: bool = False) -> None:
         """Make the directories, readable by their owner only; raises DirectoryError."""
         if self.root.exists() and not self.root.is_dir():
-            raise DirectoryError(f"{self.root} is a file; a cluster needs a folder of its own")
+            raise DirectoryError(f"{self.root} is a file; a cluster needs a directory of its own")
         try:
             self._check_no_foreign_files()
             if not any_owner:
@@ -223,7 +224,9 @@ class Layout:
         )
 
     def _owner_of_new_files(self) -> int:
-        """Some network file systems give all files the same owner, whoever makes them."""
+        """Return who owns new files here. Some network file systems give all files the same
+        owner.
+        """
         try:
             with tempfile.TemporaryFile(dir=self.root) as file:
                 return os.fstat(file.fileno()).st_uid
@@ -231,7 +234,9 @@ class Layout:
             return os.geteuid()
 
     def _check_no_foreign_files(self) -> None:
-        """`down --purge` removes these folders, and a user's project may have the same names."""
+        """Refuse a directory with other files in `data` or `logs`, which `down --purge` would
+        remove.
+        """
         is_store = (self.image_store / ".fetching").exists()
         names = FOLDERS if is_store else (*FOLDERS, self.image_store.name)
         found = (path for name in names for path in self.root.glob(f"{name}/*"))
@@ -245,12 +250,16 @@ class Layout:
                 )
 
     def _may_remain(self, path: Path) -> bool:
-        """Whether `--keep-volumes` leaves this, or `rm -rf` because a volume is mounted in it."""
+        """Return whether the path can be left over from `--keep-volumes`, or from a mounted
+        volume.
+        """
         is_node = path.match("data/node-*") and path.is_dir()
         return path == self.volumes or (is_node and os.listdir(path) in ([], ["kubelet"]))
 
     def _is_cluster(self) -> bool:
-        """Also one that is half made, half purged, or copied without `run` and `logs`."""
+        """Return whether this is a cluster's directory, even one that is half created or half
+        purged.
+        """
         return (
             all((self.root / name).is_dir() for name in FOLDERS)
             or self.busy(LAUNCHER).exists()
@@ -275,7 +284,7 @@ def _user_name(uid: int) -> str:
 def _check_usable(folder: Path) -> None:
     if not os.access(folder, os.R_OK | os.W_OK | os.X_OK):
         raise DirectoryError(
-            f"{folder} is not yours to write: give it to this user, or use another --dir"
+            f"{folder} is not writable by this user: change its owner, or use another --dir"
         )
 
 

@@ -1,4 +1,4 @@
-"""What a machine's agent is asked over HTTPS, and answers, as JSON. Pure.
+"""The JSON requests and responses of the machine agent's HTTPS API.
 
     GET    /v1/hello           anyone           Hello; also whether the caller was removed
     POST   /v1/echo            anyone           the body again: do full-sized packets pass?
@@ -19,18 +19,20 @@ from dataclasses import dataclass, field
 from podling.cluster.roster import Machine, Roster
 
 CLOCK_SKEW_MAX = 60.0
-"""Seconds; tokens of service accounts are valid this long before they were issued, no longer."""
+"""The seconds by which clocks may differ: ServiceAccount tokens are valid only this much early."""
 
 
 @dataclass(frozen=True, slots=True)
 class Hello:
-    """Nothing in it is secret, and none of it trusted before the token's pin has been checked."""
+    """The response to /v1/hello. It is public, and trusted only after the token's pin is
+    checked.
+    """
 
     authority: str
-    """The certificate of the cluster's authority, PEM."""
+    """The cluster's CA certificate in PEM."""
     time: float
     has_store: bool
-    """False if the cluster keeps its objects in an etcd."""
+    """False if the cluster keeps its objects in an external etcd."""
     has_tunnel: bool = False
     """Whether nodes need the UDP port of VXLAN."""
     removed_from: int = 0
@@ -43,7 +45,7 @@ class JoinRequest:
     machine: Machine
     version: str
     signing_requests: dict[str, str] = field(default_factory=dict)
-    """PKCS #10 in PEM, by identity."""
+    """A CSR in PEM for each identity of the joining machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,19 +54,19 @@ class Offer:
     """The `cluster.yaml` of the machine that answers."""
     roster: Roster
     files: dict[str, str] = field(default_factory=dict, repr=False)
-    """For the folder `pki`, by name."""
+    """The files to write to the `pki` directory, by name."""
     running: tuple[str, ...] = ()
-    """The machines that are fully up and have reached the new one: it must reach them, too."""
+    """The machines that are up and have reached the joining one, which must reach them too."""
 
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """From the machine that reports to another one."""
+    """The state of the connection from the reporting machine to another one."""
 
     round_trip: float = 0.0
-    """Seconds."""
+    """The round-trip time in seconds."""
     clock_offset: float = 0.0
-    """Seconds that the other's clock is ahead."""
+    """The seconds by which the other machine's clock is ahead."""
     error: str = ""
     closed_ports: tuple[int, ...] = ()
     """The TCP ports that this machine needs there, and cannot connect to."""
@@ -72,29 +74,29 @@ class Link:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """How one machine is."""
+    """The status of one machine, as its agent reports it."""
 
     version: str
-    """Of the Podling that runs there."""
+    """The version of Podling that the machine runs."""
     shim_protocol: int = 0
     store: str = ""
-    """`leader`, `follower`, `learner`, `no leader` or `down`; empty if it has no store."""
+    """The store's state: `leader`, `follower`, `learner`, `no leader` or `down`; empty if none."""
     stopped: tuple[str, ...] = ()
-    """Its processes that should run and do not."""
+    """The machine's processes that should be running but are not."""
     serving: tuple[str, ...] = ()
-    """The machines whose API servers answer it, with a quorum behind them."""
+    """The machines whose API servers respond to this one and have a quorum."""
     links: dict[str, Link] = field(default_factory=dict)
     certificates_expire: float = 0.0
-    """Seconds since the epoch."""
+    """When the machine's certificates expire, in Unix time."""
     backup_overdue: bool = False
     unbound_ports: tuple[int, ...] = ()
-    """Its TCP ports for other machines on which nothing listens, as while it starts."""
+    """The machine's TCP ports on which nothing listens yet, for example while it starts."""
     cluster_version: int = 0
     """The cluster version in its store; 0 if it has no store, or the store does not respond."""
 
 
 def version_skew(ours: str, theirs: str) -> int:
-    """How many minor versions `theirs` is ahead; machines work together at -1, 0 and 1."""
+    """Return by how many minor versions `theirs` is ahead. Machines may differ by at most one."""
     (major, minor), (their_major, their_minor) = (
         map(int, version.split(".")[:2]) for version in (ours, theirs)
     )

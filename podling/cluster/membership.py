@@ -1,4 +1,4 @@
-"""This machine as a member of a cluster: its `cluster.yaml`, and whether it still belongs."""
+"""Checks and configures this machine as a member of a cluster of several machines."""
 
 import contextlib
 import dataclasses
@@ -16,7 +16,7 @@ from podling.cluster.roster import Machine, MachineError
 from podling.kube.objects import names, own_volumes
 
 NAME_MAX = 48
-"""With its prefixes a name must fit a label and a certificate's common name."""
+"""With its prefixes, a machine's name must fit a label and a certificate's common name."""
 ASK_SECONDS = 2.0
 
 
@@ -26,12 +26,12 @@ def default_name() -> str:
 
 
 def validate(machine: Machine) -> None:
-    """Raises MachineError."""
+    """Raise MachineError if the machine's name, address or role cannot be used."""
     name = machine.name
     suffixed = f"-{name}".endswith((STORE_SUFFIX, SHIM_SUFFIX))
     if names.dns_label_errors(name) or len(name) > NAME_MAX or suffixed:
         raise MachineError(
-            f"{name!r} cannot name a machine: give a --name of up to {NAME_MAX} small letters, "
+            f"{name!r} cannot name a machine: give a --name of up to {NAME_MAX} lowercase letters, "
             "digits and dashes that ends in neither 'store' nor 'shim'"
         )
     try:
@@ -48,7 +48,10 @@ def validate(machine: Machine) -> None:
 
 @contextlib.contextmanager
 def listening(machine: Machine, *, store: bool) -> Iterator[None]:
-    """Listen on the machine's ports: they are free, and others can try them. MachineError."""
+    """Listen on the machine's ports, to prove them free and let other machines test them.
+
+    Raises MachineError.
+    """
     with contextlib.ExitStack() as listeners:
         for port in machine.ports(store=store):
             try:
@@ -67,7 +70,7 @@ def listening(machine: Machine, *, store: bool) -> Iterator[None]:
 
 
 def lost_address(cluster: Cluster) -> str:
-    """If this machine no longer has the address that it advertises, say so with the remedy."""
+    """Return a message with the remedy if this machine lost its advertised address, or else ""."""
     if cluster.machine is None:
         return ""
     try:
@@ -94,7 +97,7 @@ def how_to_move(me: MachineEntry) -> str:
 
 
 def on_machine(cluster: Cluster, machine: Machine, *, joined: bool) -> Cluster:
-    """The settings of `cluster` with the processes of `machine`."""
+    """Return the settings of `cluster` combined with the processes that `machine` runs."""
     return dataclasses.replace(
         cluster,
         machine=MachineEntry(machine.name, machine.address, machine.uid, joined),
@@ -108,7 +111,7 @@ def on_machine(cluster: Cluster, machine: Machine, *, joined: bool) -> Cluster:
 
 
 def entry(cluster: Cluster) -> MachineEntry:
-    """Raises MachineError for a cluster of one machine."""
+    """Return this machine's entry. Raises MachineError if the cluster has only one machine."""
     if cluster.machine is None:
         raise MachineError(
             "this cluster is on one machine; one that others can join is made with: "
@@ -118,7 +121,7 @@ def entry(cluster: Cluster) -> MachineEntry:
 
 
 def check_shared_volumes(cluster: Cluster) -> None:
-    """Raises MachineError."""
+    """Raise MachineError if the cluster's shared volumes are not mounted on this machine."""
     if cluster.shared_volumes and not Path(cluster.shared_volumes, own_volumes.SHARED).is_dir():
         raise MachineError(
             f"the cluster keeps shared volumes in {cluster.shared_volumes}: mount it here, too"
@@ -126,10 +129,10 @@ def check_shared_volumes(cluster: Cluster) -> None:
 
 
 def link_shared_volumes(layout: Layout, cluster: Cluster) -> None:
-    """Put the folder that all machines mount where the shared class has its volumes.
+    """Link the volume directory of the shared StorageClass to the mount that all machines have.
 
-    The link is to a folder inside the mount: while that is not mounted it dangles, and no pod
-    writes to the local disk instead.
+    The link points to a directory inside the mount. While that is not mounted the link dangles, so
+    no pod writes to the local disk instead.
     """
     link = layout.volumes / own_volumes.SHARED
     if cluster.shared_volumes and not link.is_symlink():
@@ -138,7 +141,10 @@ def link_shared_volumes(layout: Layout, cluster: Cluster) -> None:
 
 
 def check_not_removed(layout: Layout, me: MachineEntry) -> None:
-    """Raise MachineError if it was, even while it was away. No answer is no objection."""
+    """Raise MachineError if this machine was removed, perhaps while it was offline.
+
+    If no other machine responds, the local roster decides.
+    """
     known = roster.load(layout)
     for other in known.replicas:
         with contextlib.suppress(ProbeError, OSError, ValueError):
@@ -156,7 +162,9 @@ def check_not_removed(layout: Layout, me: MachineEntry) -> None:
 
 
 def check_served(session: ProbeSession, cluster: Cluster) -> None:
-    """Raise ProbeError until this machine's replica, or without one any, has a quorum."""
+    """Raise ProbeError unless this machine's replica, or any replica if it has none, has a
+    quorum.
+    """
     me = entry(cluster)
     report = session.get_json(me.address, addresses.AGENT_PORT, "/v1/report")
     if report["store"] == "learner":

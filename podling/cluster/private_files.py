@@ -1,7 +1,7 @@
-"""Files that only their owner may read, and that several processes may write at once.
+"""Writes files that only their owner may read, safely among several processes.
 
-`write_private` replaces a file in one step, so readers need no lock. A writer of what depends on
-what was there before reads and writes it within `locked`.
+`write_private` replaces a file atomically, so readers need no lock. A writer whose new content
+depends on the old one reads and writes within `locked`.
 """
 
 import contextlib
@@ -15,20 +15,20 @@ from typing import BinaryIO
 from podling.cluster.waiting import Deadline
 
 UNFINISHED = ".new"
-"""Suffix of what is written beside a file, and left there only if the writer was killed."""
+"""The suffix of the temporary file beside the target, which remains only after a kill."""
 LOCK_SECONDS = 60.0
-"""Writing takes milliseconds; the machine may be busy."""
+"""How long to wait for a lock. Writing takes milliseconds, but the machine may be busy."""
 
 
 def write_private(path: Path, text: str | bytes, *, durable: bool = False) -> None:
-    """Write a whole file in one step, mode 0600; `durable`: it is on disk when this returns."""
+    """Replace a file atomically, with mode 0600. With `durable`, it is on disk on return."""
     with replacing(path, durable=durable) as file:
         file.write(text.encode() if isinstance(text, str) else text)
 
 
 @contextlib.contextmanager
 def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
-    """As `write_private`, for content that is written in pieces."""
+    """Like `write_private`, but yield a file for content that is written in pieces."""
     descriptor, beside = tempfile.mkstemp(UNFINISHED, f".{path.name}.", path.parent)
     try:
         with open(descriptor, "wb") as file:
@@ -48,9 +48,9 @@ def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
 def locked(
     path: Path, deadline: Deadline | None = None, holder: str = "another podling"
 ) -> Iterator[None]:
-    """Be the only one who holds the lock file `path`, which is made if it is not there.
+    """Hold an exclusive lock on the file `path`, creating it if necessary.
 
-    Raises WaitTimeout, naming `holder`, if another has it until the deadline.
+    Raises WaitTimeout, which names `holder`, if another process holds it until the deadline.
     """
     deadline = deadline or Deadline(LOCK_SECONDS)
     with deadline.wait_for(lambda: try_lock(path), lambda: f"{holder}, which holds {path}"):
@@ -58,7 +58,9 @@ def locked(
 
 
 def try_lock(path: Path) -> BinaryIO | None:
-    """The open file that holds the lock until it is closed; None if another has it."""
+    """Lock the file and return it open; closing it unlocks. Returns None if it is already
+    locked.
+    """
     file = open(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+b", buffering=0)  # noqa: SIM115
     with contextlib.suppress(BlockingIOError, FileNotFoundError):
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

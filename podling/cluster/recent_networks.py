@@ -1,8 +1,8 @@
-"""The order in which new clusters try networks: the least recently chosen first.
+"""Orders the networks that new clusters try, with the least recently chosen first.
 
-A cluster that is down holds nothing, but needs its network again, as its objects and certificates
-have addresses there. So each choice is noted as the time of an empty file in the user's cache.
-That is only a hint: without a writable cache the order is random.
+A stopped cluster holds no network, but needs the same one again, since its objects and certificates
+contain addresses. So each choice is recorded as the modification time of an empty file in the
+user's cache. That is only a hint: without a writable cache, the order is random.
 """
 
 import contextlib
@@ -13,11 +13,11 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 NO_CACHE = OSError, RuntimeError
-"""The latter is raised for a user without a home."""
+"""The errors of an unusable cache. RuntimeError is raised for a user without a home directory."""
 
 
 def in_turn(networks: Sequence[IPv4Network], rng: random.Random) -> Iterator[IPv4Network]:
-    """All of them; each one that is yielded goes to the end of the next call's order."""
+    """Yield all networks, and move each yielded one to the end of the next call's order."""
     times: dict[str, int] = {}
     with contextlib.suppress(*NO_CACHE), os.scandir(_folder()) as notes:
         times = {note.name: note.stat().st_mtime_ns for note in notes}

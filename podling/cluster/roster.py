@@ -1,4 +1,4 @@
-"""The machines of a cluster.
+"""The roster, which is the list of a cluster's machines.
 
 The roster is one ConfigMap, so that names and addresses stay unique when machines join at once.
 Each machine keeps a copy in `machines.json`, by which it finds the replicas after a reboot.
@@ -24,11 +24,11 @@ ROLES = ("both", "replica", "node")
 
 
 class MachineError(LauncherError):
-    """Refused; the text is one line that says what to do."""
+    """An operation on machines was refused. The one-line message says what to do."""
 
 
 class TryAgain(MachineError):
-    """Not possible at the moment; the text says what is being waited for."""
+    """An operation is not possible yet. The message says what it is waiting for."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,11 +38,12 @@ class Machine:
     name: str
     address: str
     uid: str
-    """Distinguishes it from an earlier machine of the same name. For one that joined, the hash of
-    its agent's key: only that machine can repeat the join."""
+    """Distinguishes this machine from an earlier one of the same name. For a machine that joined,
+    it is the hash of its agent's key, so only that machine can repeat the join.
+    """
     role: str = "both"
     member_id: int = 0
-    """Of its member of the store; 0 if it has none."""
+    """The Raft member ID of the machine's store; 0 if it has none."""
 
     @property
     def has_replica(self) -> bool:
@@ -62,7 +63,9 @@ class Machine:
         return ReplicaEntry(f"replica-{self.name}", self.member_id, self.address, *ports)
 
     def ports(self, *, store: bool) -> tuple[int, ...]:
-        """The TCP ports that other machines connect to; `store`: that of Raft, too."""
+        """Return the TCP ports that other machines connect to, including Raft's if `store` is
+        set.
+        """
         ports = [addresses.AGENT_PORT]
         if self.has_replica:
             ports += [addresses.API_PORT, addresses.GRPC_PORT]
@@ -81,11 +84,11 @@ class Roster:
     revoked: tuple[str, ...] = ()
     """The uids of removed machines, whose certificates are refused."""
     backup_makers: tuple[str, ...] = ()
-    """The uids of machines with a schedule of backups, also of removed ones until another has."""
+    """The uids of machines with scheduled backups. A removed one stays until another takes over."""
 
     @classmethod
     def decode(cls, text: str) -> Self:
-        """Fields that a later version added are ignored. Raises ValueError."""
+        """Parse the JSON form, ignoring fields that a later version added. Raises ValueError."""
         try:
             content = json.loads(text)
             fields = [field.name for field in dataclasses.fields(Machine)]
@@ -97,7 +100,7 @@ class Roster:
 
     @classmethod
     def of(cls, config_map: Any) -> Self:
-        """Raises ValueError."""
+        """Read the roster from its ConfigMap. Raises ValueError."""
         return cls.decode((config_map.get("data") or {}).get(KEY, ""))
 
     def encode(self) -> str:
@@ -116,7 +119,7 @@ class Roster:
         return next((each for each in self.machines if each.uid == uid), None)
 
     def named(self, name: str) -> Machine:
-        """Raises MachineError."""
+        """Return the machine of that name. Raises MachineError."""
         for each in self.machines:
             if each.name == name:
                 return each
@@ -128,18 +131,23 @@ class Roster:
         return dataclasses.replace(self, machines=others)
 
     def revoking(self, *uids: str) -> "Roster":
-        """Without these machines, for good."""
+        """Return the roster with these machines removed and their certificates revoked."""
         others = tuple(each for each in self.machines if each.uid not in uids)
         revoked = tuple(sorted({*self.revoked, *uids}))
         return dataclasses.replace(self, machines=others, revoked=revoked)
 
     def with_backups(self, uid: str, *, scheduled: bool) -> "Roster":
-        """After that machine's schedule began or was ended; removed ones are no longer missed."""
+        """Return the roster after a machine's backup schedule began or ended, without removed
+        makers.
+        """
         others = tuple(each for each in self.backup_makers if each != uid and self.find(each))
         return dataclasses.replace(self, backup_makers=(*others, uid) if scheduled else others)
 
     def with_machine(self, machine: Machine) -> "Roster":
-        """Raises MachineError if another one has its name or address, or if it was removed."""
+        """Return the roster with the machine added.
+
+        Raises MachineError if another machine has its name or address, or if it was removed.
+        """
         if machine.uid in self.revoked:
             raise MachineError("this machine's key was revoked; first run: podling down --purge")
         others = self.without(machine).machines
@@ -156,7 +164,7 @@ class Roster:
 
 
 def load(layout: Layout) -> Roster:
-    """This machine's copy. Raises MachineError."""
+    """Read this machine's copy of the roster. Raises MachineError."""
     try:
         return Roster.decode(layout.roster.read_text())
     except (OSError, ValueError) as error:
@@ -170,7 +178,7 @@ def save(roster: Roster, layout: Layout) -> None:
 
 
 def all_replicas(layout: Layout, cluster: Cluster) -> tuple[ReplicaEntry, ...]:
-    """Of the whole cluster, be it one machine or several. Raises MachineError."""
+    """Return the replicas of the whole cluster, on all of its machines. Raises MachineError."""
     if cluster.machine is None:
         return cluster.replicas
     return tuple(each.replica for each in load(layout).replicas)

@@ -1,6 +1,6 @@
-"""Follows this machine's copy of the roster, for the processes that authenticate other machines.
+"""Follows this machine's copy of the roster, for processes that authenticate other machines.
 
-The agent keeps that file up to date. It also holds after a restart without a quorum.
+The machine agent keeps that file up to date, and it is available after a restart without a quorum.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ INTERVAL = 0.5
 
 
 class RosterWatch:
-    """Component; it stays empty in a cluster of one machine. Its sets are updated in place."""
+    """A component that polls the roster and updates its sets in place; empty with one machine."""
 
     name = "roster-watch"
 
@@ -26,16 +26,16 @@ class RosterWatch:
         self._tasks = TaskSet(self.name, fatal)
         self._roster: roster.Roster | None = None
         self.revoked_groups: set[str] = set()
-        """Every certificate of a removed machine has one of these."""
+        """The revoked groups. Every certificate of a removed machine has one of them."""
         self.nodes: set[tuple[str, str]] = set()
-        """Name and address of each machine's node."""
+        """The name and address of each machine's node."""
         self.replicas: set[str] = set()
         """The name of each machine's replica."""
         self.subscribers: list[Callable[[], None]] = []
-        """Called after each change."""
+        """The callback that runs after each change."""
 
     async def start(self) -> None:
-        """Raises MachineError."""
+        """Load the roster and begin to follow it. Raises MachineError."""
         if self._layout.roster.exists():
             self._load()
             self._tasks.spawn(self._follow(), name="follow")

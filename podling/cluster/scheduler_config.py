@@ -8,11 +8,14 @@ from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_files
 
 LOADING = "podling.controlplane.scheduler.configuration.loading"
-"""Imported only when there is a file: it takes longer than all else that `up` imports."""
+"""This module is imported only when there is a file, as it is slower to import than all of `up`."""
 
 
 def read(path: Path, say: Callable[[str], None]) -> str:
-    """The text of a valid KubeSchedulerConfiguration; `say` gets warnings. Raises LauncherError."""
+    """Return the text of a valid KubeSchedulerConfiguration, and pass its warnings to `say`.
+
+    Raises LauncherError.
+    """
     try:
         text = config_files.decode(path.read_bytes())
         config = importlib.import_module(LOADING).load(text)

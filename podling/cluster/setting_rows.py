@@ -33,7 +33,7 @@ class Flag:
     """A command-line flag. It is also a key of the file of `podling up --config`."""
 
     name: str
-    """With underscores in place of dashes."""
+    """The flag's name, with underscores in place of dashes."""
     default: Any
     help: str
     metavar: str | None = None

@@ -1,7 +1,7 @@
-"""The time constants of a cluster, as profiles.
+"""Profiles of a cluster's timeouts and intervals.
 
-`local` is for a cluster on one machine, where a second is long; `machines` for a few on one
-network; `upstream` has the defaults of kube-controller-manager, kube-scheduler, kubelet and etcd.
+`local` has short ones for a cluster on one machine, and `machines` suits a few machines on one
+network. `upstream` has the defaults of kube-controller-manager, kube-scheduler, kubelet and etcd.
 """
 
 from dataclasses import dataclass, replace
@@ -9,37 +9,46 @@ from dataclasses import dataclass, replace
 
 @dataclass(frozen=True, slots=True)
 class Timings:
-    """All in seconds; named after upstream's flags."""
+    """One profile of timeouts and intervals. All are in seconds, and named after upstream's
+    flags.
+    """
 
     heartbeat_interval: float
-    """etcd --heartbeat-interval."""
+    """The interval of Raft heartbeats (etcd's --heartbeat-interval)."""
     election_timeout: float
-    """etcd --election-timeout; drawn from [1, 1.5) times this."""
+    """etcd's --election-timeout. The actual timeout is drawn from 1 to 1.5 times this."""
     lease_duration: float
     """--leader-elect-lease-duration: how long others wait for a silent leader that still lives."""
     renew_deadline: float
     """--leader-elect-renew-deadline: when a leader that cannot renew steps down."""
     retry_period: float
-    """--leader-elect-retry-period."""
+    """The interval between attempts to acquire or renew leadership
+    (--leader-elect-retry-period).
+    """
     node_lease_renew_interval: float
-    """How often a node says that it lives."""
+    """How often a kubelet renews its node's Lease."""
     node_monitor_grace_period: float
-    """--node-monitor-grace-period: after how much silence a node counts as gone."""
+    """--node-monitor-grace-period: how long a node may be silent before it counts as
+    unreachable.
+    """
     default_toleration: float
-    """--default-not-ready-toleration-seconds, and the same for unreachable nodes."""
+    """How long pods tolerate a node that is not Ready or unreachable, by default."""
     scale_down_unneeded_time: float
-    """How long a node that the autoscaler added may be idle before it goes."""
+    """How long a node that the autoscaler added may be idle before it is removed."""
     autoscaler_sync_period: float
-    """--horizontal-pod-autoscaler-sync-period."""
+    """How often HorizontalPodAutoscalers are evaluated
+    (--horizontal-pod-autoscaler-sync-period).
+    """
     node_request_timeout: float
     """How long a node waits for an API server's answer before it tries the next one."""
     restart_backoff: float
     """First delay before a crashed container is started again; doubles up to five minutes."""
     settle_time: float
-    """How long a container has to have run before it can be ready (upstream: until the kubelet's
-    next look at its runtime, which it takes once a second)."""
+    """How long a container must have run before it can be ready. Upstream has a similar delay,
+    because its kubelet polls the runtime once a second.
+    """
     report_unsettled: bool
-    """Whether a pod is Running before that time is over; upstream it is not."""
+    """Whether a pod is reported as Running before `settle_time` is over; upstream it is not."""
 
 
 PROFILES = {

@@ -1,4 +1,4 @@
-"""TLS towards the cluster's API servers, as one of its identities."""
+"""Connects to the cluster's API servers over TLS, as one of the cluster's identities."""
 
 import ssl
 from dataclasses import replace
@@ -10,7 +10,9 @@ from podling.kube.client.http_transport import HttpTransport, HttpTransportConfi
 
 
 def client_context(layout: Layout, identity: str) -> ssl.SSLContext:
-    """Trusts the cluster's authority, and shows the certificate of `identity`."""
+    """Return a TLS context that trusts the cluster's CA and presents the certificate of
+    `identity`.
+    """
     context = ssl.create_default_context(cafile=layout.certificate("ca"))
     context.load_cert_chain(layout.certificate(identity), layout.key(identity))
     return context
@@ -23,16 +25,17 @@ def replicas_transport(
     first: int = 0,
     config: HttpTransportConfig | None = None,
 ) -> HttpTransport:
-    """To whichever replica answers, each at its own address."""
+    """Return a transport that fails over between the replicas, each at its own address."""
     endpoints = [each.api_url for each in api_servers(layout, cluster, first)]
     return HttpTransport(endpoints, client_context(layout, identity), config)
 
 
 def api_servers(layout: Layout, cluster: Cluster, first: int) -> list[ReplicaEntry]:
-    """In the order in which to try them.
+    """Return the API servers in the order in which to try them.
 
-    Numbered clients (`first`) begin at different replicas, so that each has its share of them.
-    Among several machines all begin at the forwarder, which also knows replicas that join later.
+    Clients with different values of `first` begin at different replicas, which spreads the load.
+    With several machines, all begin at the local forwarder, which also knows replicas that join
+    later.
     """
     replicas = roster.all_replicas(layout, cluster)
     if cluster.machine is not None:

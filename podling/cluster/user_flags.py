@@ -60,7 +60,7 @@ OIDC_FLAGS = (
 
 @dataclass(frozen=True, slots=True)
 class OidcFlags:
-    """What the command line says of an OpenID provider; the defaults mean none."""
+    """The values of the --oidc-* flags. The defaults mean that no provider is configured."""
 
     oidc_issuer_url: str = ""
     oidc_client_id: str = ""
@@ -73,7 +73,7 @@ class OidcFlags:
     oidc_signing_algs: str = "RS256"
 
     def oidc(self) -> OidcConfig:
-        """Checked, and with the content of its file. Raises SettingsError."""
+        """Validate the flags and read the CA file. Raises SettingsError."""
         config = OidcConfig(
             self.oidc_issuer_url,
             self.oidc_client_id,
@@ -114,7 +114,7 @@ def read_token_file(path: str) -> str:
 
 
 def check_https(flag: str, url: str) -> None:
-    """Raises SettingsError."""
+    """Raise SettingsError unless `url` is an HTTPS URL."""
     try:
         parts = urlsplit(url)
     except ValueError:

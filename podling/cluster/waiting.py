@@ -1,4 +1,4 @@
-"""Waits for conditions in blocking code; the only file that sleeps."""
+"""Waits for conditions in blocking code. This is the only module that sleeps."""
 
 import contextlib
 import threading
@@ -10,7 +10,7 @@ from podling.cluster.errors import LauncherError
 
 POLL_SECONDS = 0.01
 QUIET_SECONDS, REPEAT_SECONDS = 3.0, 10.0
-"""After which a command says what it waits for, and says it again."""
+"""How long a command waits before it says what it is waiting for, and before it repeats that."""
 
 Found = TypeVar("Found")
 
@@ -21,7 +21,9 @@ class WaitTimeout(LauncherError):
 
 @contextlib.contextmanager
 def reported(what: Callable[[], str], say: Callable[[str], None]) -> Iterator[None]:
-    """If the block takes long, `say` what it waits for: from a thread, since calls may block."""
+    """If the block takes long, print what it is waiting for, from a thread since calls may
+    block.
+    """
     done = threading.Event()
 
     def report() -> None:
@@ -40,9 +42,9 @@ def reported(what: Callable[[], str], say: Callable[[str], None]) -> Iterator[No
 
 
 class Deadline:
-    """One time-out for all that a command waits for, in seconds from now.
+    """One timeout, in seconds from now, for everything that a command waits for.
 
-    With `say`, every wait is `reported`.
+    If `say` is given, long waits are reported to it.
     """
 
     def __init__(self, seconds: float, say: Callable[[str], None] | None = None) -> None:
@@ -52,7 +54,7 @@ class Deadline:
 
     @property
     def remaining(self) -> float:
-        """Seconds; 0 when it has passed."""
+        """The seconds that are left; 0 after the deadline."""
         return max(0.0, self._end - time.monotonic())
 
     def wait_for(
@@ -61,7 +63,9 @@ class Deadline:
         what: Callable[[], str],
         interval: float = POLL_SECONDS,
     ) -> Found:
-        """The first true value of `condition()`; raises WaitTimeout, which names `what`."""
+        """Poll until `condition()` is true and return its value. Raises WaitTimeout, naming
+        `what`.
+        """
         with reported(what, self._say) if self._say else contextlib.nullcontext():
             while not (found := condition()):
                 if not self.remaining:
@@ -73,5 +77,5 @@ class Deadline:
 def wait_for(
     condition: Callable[[], Found | None], seconds: float, what: Callable[[], str]
 ) -> Found:
-    """The same with a time-out of its own."""
+    """Poll until `condition()` is true, for at most `seconds`; see `Deadline.wait_for`."""
     return Deadline(seconds).wait_for(condition, what)

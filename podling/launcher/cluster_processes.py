@@ -1,4 +1,4 @@
-"""The running processes of one cluster, found by their lock files: which run, and stopping them."""
+"""Finds the running processes of a cluster by their lock files, and stops them."""
 
 import contextlib
 import os
@@ -16,30 +16,34 @@ KILL_SECONDS = 60.0
 
 
 class ClusterProcesses:
-    """Long waits are reported to `say`."""
+    """The running processes of one cluster. Long waits are reported to `say`."""
 
     def __init__(self, layout: Layout, say: Callable[[str], None] | None = None) -> None:
         self._layout = layout
         self._say = say
 
     def pid(self, name: str) -> int | None:
-        """The running process of that name."""
+        """Return the pid of the named process, or None if it is not running."""
         holder = process_lock.holder(self._layout.lock(name))
         return None if holder is None else holder.pid
 
     def is_paused(self, name: str) -> bool:
-        """Whether it was stopped by SIGSTOP."""
+        """Return whether the named process was stopped by SIGSTOP."""
         pid = self.pid(name)
         found = None if pid is None else process_table.stat(pid)
         return found is not None and found.state == "T"
 
     def running(self) -> list[str]:
-        """Their names, found without `cluster.yaml`, which may be damaged."""
+        """Return the names of the running processes, without reading `cluster.yaml`, which may be
+        damaged.
+        """
         locks = (self._layout.root / "run").glob("*.lock")
         return [path.stem for path in locks if process_lock.holder(path) is not None]
 
     def stop(self, names: Sequence[str]) -> None:
-        """SIGTERM, then SIGKILL for those still running."""
+        """Stop the named processes with SIGTERM, and then with SIGKILL if they are still
+        running.
+        """
         for number, patience in (
             (signal.SIGTERM, TERM_SECONDS),
             (signal.SIGKILL, KILL_SECONDS),

@@ -43,7 +43,7 @@ Kubectl = Callable[..., subprocess.CompletedProcess[str]]
 
 
 def installed() -> Path:
-    """The one of `pip install podling[kubectl]`."""
+    """The one of the extra `kubectl`."""
     return Path(sys.executable).with_name("kubectl")
 
 

@@ -1,4 +1,4 @@
-"""Cuts, delays and loses the packets between this machine and another, on purpose.
+"""Injects faults into the link between this machine and another: cuts, delays and packet loss.
 
     python -m podling.launcher.chaos.links LOCK FAULT_AS_JSON
 
@@ -35,7 +35,7 @@ from podling.launcher.forking import process_lock
 from podling.launcher.local_cluster import LocalCluster
 
 PREFIX = "link-fault-"
-"""Of the name of the process; the other machine's follows."""
+"""The prefix of the fault process's name, which ends with the other machine's name."""
 MODULE = "podling.launcher.chaos.links"
 IN_FORCE = "in force"
 ASK_SECONDS = 2.0
@@ -46,17 +46,17 @@ NFQA_CFG_CMD, NFQA_CFG_PARAMS, NFQA_VERDICT_HDR = 1, 2, 2
 NFQNL_CFG_CMD_BIND = NFQNL_COPY_META = NLM_F_REQUEST = 1
 NF_DROP, NF_ACCEPT = 0, 1
 PACKET_ID = slice(24, 28)
-"""In a message: after nlmsghdr, nfgenmsg and the header of NFQA_PACKET_HDR, which comes first."""
+"""The packet ID's place in a message: after nlmsghdr, nfgenmsg and the first attribute's header."""
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
     delay: float = 0.0
-    """Seconds, in each direction."""
+    """The added delay in seconds, in each direction."""
     loss: float = 0.0
     """The share of packets that is dropped; 1 is a cut."""
     one_way: bool = False
-    """Only what this machine sends."""
+    """Whether only the packets that this machine sends are affected."""
     networks: tuple[str, ...] = ()
     """The addresses of the other machine and of its pods."""
 
@@ -68,7 +68,7 @@ def inject(launcher: LocalCluster, names: Sequence[str], fault: Fault) -> None:
         raise MachineError(f"{own} is this machine: name the one at the other end of the link")
     others = [roster.load(layout).named(name) for name in names]
     if os.geteuid() or not shutil.which("iptables"):
-        raise MachineError("breaking a link takes root and iptables (apt install iptables)")
+        raise MachineError("breaking a link needs root and iptables (apt install iptables)")
     networks = {each.name: _networks(ApiProbe.of(layout), cluster, each) for each in others}
     for name in names:
         launcher.stop([PREFIX + name])
@@ -80,7 +80,7 @@ def inject(launcher: LocalCluster, names: Sequence[str], fault: Fault) -> None:
 
 
 def _networks(probe: ApiProbe, cluster: Cluster, machine: Machine) -> list[str]:
-    """Its address, and those of its pods where they travel as they are."""
+    """Return the machine's address, and its pod ranges unless they are loopback ranges."""
     path = f"/api/v1/nodes/{machine.node_name}?resourceVersion=0"
     try:
         node = probe.get_json(cluster.api_address, cluster.api_port, path, ASK_SECONDS)

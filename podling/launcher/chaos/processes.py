@@ -1,7 +1,7 @@
-"""Breaks parts of a cluster on this machine on purpose: kill, pause, resume, restart.
+"""Injects faults into the processes of a cluster on this machine: kill, pause, resume, restart.
 
-A target is named as the cluster names it: `replica-2`, `node-1`, `pod/web-0`, or by its role:
-`leader`, `follower`. A role is looked up and hit in one step, so that it still holds.
+A target is a name such as `replica-2`, `node-1` or `pod/web-0`, or the role `leader` or `follower`.
+A role is resolved and signaled in one step, so that the replica still has it.
 """
 
 import os
@@ -31,17 +31,17 @@ ROLES = ("leader", "follower")
 
 
 class ChaosError(LauncherError):
-    """The target cannot be hit."""
+    """The fault could not be injected, for example because the target is not running."""
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """What was asked for, resolved to processes."""
+    """A target of a fault, resolved to its processes."""
 
     description: str
-    """`replica-2 (leader)`, for people."""
+    """The target as it is shown to users, such as `replica-2 (leader)`."""
     processes: tuple[str, ...] = ()
-    """Processes of the cluster, by name, in the order in which they are hit."""
+    """The names of the cluster's processes, in the order in which they are signaled."""
     node: str = ""
     """Set if the pods of this node belong to the target."""
     containers: tuple[str, ...] = ()
@@ -49,7 +49,9 @@ class Target:
 
 
 class Chaos:
-    """Signals the processes of one cluster; each call returns whom it hit."""
+    """Injects faults by signaling a cluster's processes. Each call returns the target's
+    description.
+    """
 
     def __init__(self, cluster: LocalCluster, rng: random.Random) -> None:
         self._cluster = cluster
@@ -57,7 +59,9 @@ class Chaos:
         self._rng = rng
 
     def kill(self, target: str, namespace: str = "default") -> str:
-        """SIGKILL; returns when the processes are dead. A node takes its pods with it."""
+        """Send SIGKILL, and wait until the processes are dead. Killing a node also kills its
+        pods.
+        """
         hit = self._running(target, namespace)
         self._signal(hit, signal.SIGKILL)
         names = hit.processes
@@ -74,7 +78,7 @@ class Chaos:
         return hit.description
 
     def pause(self, target: str, namespace: str = "default") -> str:
-        """SIGSTOP: the processes stay alive and keep their sockets, but do nothing."""
+        """Send SIGSTOP. The processes stay alive and keep their sockets, but do nothing."""
         hit = self._running(target, namespace)
         if target in ROLES:
             # A paused replica soon loses its role, and `resume` has to find it by that.
@@ -88,7 +92,7 @@ class Chaos:
         return hit.description
 
     def resume(self, target: str, namespace: str = "default") -> str:
-        """SIGCONT; returns "" if the target was not paused.
+        """Send SIGCONT. Returns "" if the target was not paused.
 
         `leader` and `follower` mean the replicas that were paused in that role, or by name.
         """
@@ -115,7 +119,7 @@ class Chaos:
         return hit.description
 
     def _running(self, target: str, namespace: str) -> Target:
-        """What can be signalled; raises ChaosError if nothing of it runs."""
+        """Resolve a target. Raises ChaosError if none of its processes is running."""
         hit = self._resolve(target, namespace)
         if hit.processes and not self._runs(hit):
             raise ChaosError(f"{hit.description} does not run; start it with: podling up")
@@ -141,7 +145,7 @@ class Chaos:
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
         known = dict.fromkeys(map(member_of, cluster.process_names))
         raise ChaosError(
-            f"no target {target!r}; there are: leader, follower, {', '.join(known)}, pod/NAME"
+            f"no target {target!r}; choose from: leader, follower, {', '.join(known)}, pod/NAME"
         )
 
     def _check_pods_can_be_found(self, cluster: Cluster) -> None:
@@ -152,7 +156,7 @@ class Chaos:
             )
 
     def _elsewhere(self, cluster: Cluster) -> str:
-        """Where the leader is, if another machine has it."""
+        """Return the error message for a missing local leader, naming the machine that has it."""
         for machine, report in machine_reports.collect(self._layout) if cluster.machine else ():
             if report and report.store == "leader":
                 return f"the leader is on the machine {machine.name}; run this command there"
@@ -202,7 +206,9 @@ class Chaos:
         return [_replica(name, name) for name in roles if not roles[name]]
 
     def _signal(self, hit: Target, number: signal.Signals) -> list[int]:
-        """Returns the processes that got it; raises ChaosError if there is none."""
+        """Signal the target, and return the pids that were reached. Raises ChaosError if none
+        was.
+        """
         reached = [pid for pid in self._pids(hit) if _send(pid, number)]
         if not reached:
             raise ChaosError(
@@ -212,7 +218,7 @@ class Chaos:
         return reached
 
     def _pids(self, hit: Target) -> list[int]:
-        """In the order in which they are signaled."""
+        """Return the target's pids in the order in which they are signaled."""
         own = [pid for name in hit.processes if (pid := self._cluster.pid(name))]
         return own + (self._pod_pids(hit) if hit.node else [])
 
@@ -234,7 +240,9 @@ class Chaos:
 
 
 def _replica(description: str, name: str) -> Target:
-    """The API server first, lest it sees its store die and says so."""
+    """Return a replica as a target. Its API server comes first, so that it logs no store
+    failure.
+    """
     return Target(description, (name, store_of(name)))
 
 
@@ -254,7 +262,7 @@ def _send(pid: int, number: signal.Signals) -> bool:
 
 
 def _state(pid: int) -> str:
-    """The letter of proc(5); "" if the process has gone."""
+    """Return the process's state letter from proc(5), or "" if it has exited."""
     found = process_table.stat(pid)
     return found.state if found else ""
 

@@ -1,1 +1,1 @@
-"""The processes of a cluster: how they are forked, what they inherit and hold."""
+"""The fork server, which starts a cluster's processes, and the locks and sockets they inherit."""

@@ -2,9 +2,9 @@
 
     python -m podling.launcher.forking DIRECTORY LISTENER LOCK [TETHER]
 
-LISTENER is the descriptor of the shared API listener, LOCK that of this process's lock, taken
-already, TETHER (if given) that of a pipe: when its other end closes, everything is killed and
-DIRECTORY removed.
+The last three are file descriptors. LISTENER is the shared API listener, and LOCK this process's
+lock, which is already held. TETHER is a pipe: when its other end closes, all processes are killed
+and DIRECTORY is removed.
 """
 
 import sys

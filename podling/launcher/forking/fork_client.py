@@ -1,4 +1,4 @@
-"""Starts and asks the fork server (`podling.launcher.forking.fork_server` has the protocol)."""
+"""Starts the fork server and sends it requests. `fork_server` describes the protocol."""
 
 import json
 import os
@@ -14,22 +14,24 @@ from podling.launcher.forking.warm_server import Descriptors
 
 NAME = "forkserver"
 PROTOCOL = 2
-"""`fork_server.PROTOCOL`; the command line does not import that module."""
+"""A copy of `fork_server.PROTOCOL`, so that the command line need not import that module."""
 MODULE = "podling.launcher.forking"
 READ_ONLY = ("-I", "-m", "podling.node.runtime.shim.read_only_python")
-"""It forks shims, whose executable containers must not be able to change."""
+"""Runs Python from a read-only mount, so that containers cannot overwrite the shim's executable."""
 TIMEOUT = 60.0
-"""Seconds; it answers within milliseconds, unless the machine is busy."""
+"""The timeout of a request in seconds. It normally takes milliseconds, but the machine may be
+busy.
+"""
 PING_TIMEOUT = 5.0
 ANSWER_MAX = 64 * 1024
 
 
 class ForkServerError(LauncherError):
-    """It refused, or is not there; the text says which."""
+    """The fork server refused a request or is not running. The message says which."""
 
 
 class ForkClient:
-    """Blocking calls, for the command line; one connection a call."""
+    """A blocking client of the fork server, which opens one connection for each call."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -40,31 +42,35 @@ class ForkClient:
         return int(answer["pid"])
 
     def ensure_credentials(self) -> list[str]:
-        """Have those written that are missing; returns messages for the user."""
+        """Have missing certificates and keys written, and return messages for the user."""
         answer, _ = self._request({"op": "credentials"})
         return list(answer["messages"])
 
     def listen(self, address: str, port: int) -> socket.socket:
-        """The TCP listener of a service address, shared with all processes that request it."""
+        """Get the TCP listener of a Service address, which all processes that request it share."""
         _, descriptors = self._request({"op": "listen", "address": address, "port": port})
         if not descriptors:
             raise ForkServerError(f"no listener for {address}:{port} came with the answer")
         return socket.socket(fileno=descriptors[0])
 
     def release(self, address: str, port: int) -> None:
-        """The service is gone: stop handing out its listener."""
+        """Give up the listener of a Service address that this process no longer serves."""
         self._request({"op": "release", "address": address, "port": port})
 
     def keep_warm(self, address: str) -> None:
-        """Have a warm server at `address` for the next cluster of this user."""
+        """Have a warm server started at `address`, so that this user's next cluster starts
+        faster.
+        """
         self._request({"op": "keep-warm", "address": address})
 
     def exit(self) -> None:
-        """End the fork server; what it forked goes on."""
+        """End the fork server. The processes that it forked keep running."""
         self._request({"op": "exit"})
 
     def ping(self) -> None:
-        """Have it answer; a connection alone would prove little, the kernel accepts it."""
+        """Check that the fork server responds. A connection alone proves little, as the kernel
+        accepts it.
+        """
         self._request({"op": "ping"}, PING_TIMEOUT)
 
     def restarting(self) -> list[str]:
@@ -73,7 +79,7 @@ class ForkClient:
         return list(answer.get("restarting", ()))
 
     def answers(self) -> bool:
-        """Whether it is there."""
+        """Return whether the fork server responds."""
         try:
             self.ping()
         except ForkServerError:
@@ -104,9 +110,9 @@ class ForkClient:
 def start_fork_server(
     layout: Layout, listener: socket.socket, tether: int | None
 ) -> subprocess.Popen[bytes] | None:
-    """Start it with its lock held: other clients then see it while it is still importing.
+    """Start the fork server with its lock already held, so that others see it while it imports.
 
-    Returns the child, or None if a warm server has forked it, which is then its parent.
+    Returns the child process, or None if a warm server forked it and so is its parent.
     """
     lock = process_lock.take(layout.lock(NAME))
     descriptors = Descriptors(listener.fileno(), lock, tether)

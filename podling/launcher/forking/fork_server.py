@@ -60,7 +60,9 @@ DESCRIPTORS = 1024
 
 
 class Processes(Protocol):
-    """What there is to fork; `name` is that of a process of the cluster."""
+    """The programs that the fork server can run. `name` is always that of a process of the
+    cluster.
+    """
 
     def load(self, name: str) -> object:
         """Before the fork: import what the process needs."""
@@ -69,23 +71,23 @@ class Processes(Protocol):
         """In the child: run the process to its end; returns its exit code."""
 
     def ended(self, name: str) -> None:
-        """In the fork server: the process has ended."""
+        """In the fork server: clean up after the process has exited."""
 
     def prerequisites(self, name: str) -> Collection[str] | None:
         """The processes that must run before this one is restarted; None if it was removed."""
 
     def load_first(self) -> None:
-        """Import what the processes need that are started first."""
+        """Import what the processes that start first need."""
 
     def ensure_credentials(self) -> list[str]:
-        """In a child: write those that are missing; returns messages for the user."""
+        """In a child: write missing certificates and keys, and return messages for the user."""
 
     def keep_warm(self, address: str) -> None:
-        """In a child: be a warm server at `address`, as long as it is good for something."""
+        """In a child: run a warm server at `address` until it is no longer useful."""
 
 
 class ForkServer:
-    """Serves requests until an exit request."""
+    """Forks processes on request, restarts crashed ones, and holds their shared listeners."""
 
     def __init__(
         self,
@@ -96,7 +98,7 @@ class ForkServer:
         tether: int | None = None,
         clock: Stopwatch = system_stopwatch,
     ) -> None:
-        """`api_servers`: who of the processes inherits `listener`; `tether`: see `serve`."""
+        """`api_servers` names the processes that inherit `listener`. For `tether`, see `serve`."""
         self._layout = layout
         self._api_listener = ApiListener(listener)
         self._lent = LentListeners()
@@ -105,16 +107,16 @@ class ForkServer:
         self._processes = processes
         self._children: dict[int, str] = {}
         self._adopted: dict[int, tuple[str, process_lock.Holder]] = {}
-        """By pidfd: what another fork server forked, or a person started."""
+        """The running processes that this fork server did not start, by pidfd."""
         self._clock = clock
         self._restarts = Restarts()
         self._exit = False
 
     def serve(self) -> bool:
-        """Answer on `run/forkserver.sock`; the working directory is the cluster's folder.
+        """Serve requests on `run/forkserver.sock`. The working directory is the cluster's.
 
-        Returns whether it ended because the tether, the read end of a pipe, was cut, with all
-        processes of the cluster killed.
+        Returns True if it ended because the other end of the tether pipe closed, in which case all
+        processes of the cluster have been killed.
         """
         path = self._layout.socket(NAME)
         path.unlink(missing_ok=True)
@@ -150,7 +152,9 @@ class ForkServer:
         return False
 
     def _adopt(self) -> None:
-        """Take note of what runs already, as when an earlier fork server was killed."""
+        """Adopt the processes that are already running, as after an earlier fork server was
+        killed.
+        """
         for path in (self._layout.root / "run").glob("*.lock"):
             holder = process_lock.holder(path)
             if holder is not None and holder.pid != os.getpid():
@@ -163,7 +167,7 @@ class ForkServer:
         self._ended(holder.pid, name)
 
     def _cut(self) -> bool:
-        """The tether's holder has gone: kill everything, and wait until it is dead."""
+        """Kill all processes and wait for them, because the holder of the tether has exited."""
         for pid in self._children:
             os.kill(pid, signal.SIGKILL)
         for descriptor in self._adopted:
@@ -225,7 +229,9 @@ class ForkServer:
                 raise ValueError(f"the fork server knows no operation {unknown!r}")
 
     def _ensure_credentials(self, connection: socket.socket) -> None:
-        """Have a child do it, and answer, while this process imports."""
+        """Fork a child that writes the credentials and responds, while this process goes on
+        importing.
+        """
         if (pid := os.fork()) == 0:
             try:
                 _forget_parent()
@@ -241,7 +247,7 @@ class ForkServer:
         self._processes.load_first()
 
     def _keep_warm(self, address: str) -> None:
-        """Leave a process that does not belong to this cluster, and outlives it."""
+        """Fork a warm server, which does not belong to this cluster and outlives it."""
         if os.fork() == 0:
             try:
                 _forget_parent()
@@ -372,7 +378,7 @@ def redirect_output(layout: Layout, name: str) -> None:
 
 
 def _close_all_but(*kept: int) -> None:
-    """Close the descriptors of the fork server in a child, its input and output aside."""
+    """In a child: close the inherited descriptors, except the standard streams and `kept`."""
     first = 3
     for descriptor in (*sorted(kept), DESCRIPTORS):
         os.closerange(first, descriptor)

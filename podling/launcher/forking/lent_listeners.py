@@ -1,8 +1,8 @@
-"""Listeners that the fork server keeps for others.
+"""The listening sockets that the fork server holds for other processes.
 
-A socket that listens has the kernel accept connections, whether or not a process is there to answer
-them. So each of these listens only while one lives that does: a client is refused at once, and need
-not wait for its own time-out.
+The kernel accepts connections on a listening socket even if no process is there to serve them. So
+each of these listens only while such a process is alive: a client is then refused at once instead
+of waiting for its timeout.
 """
 
 import socket
@@ -11,7 +11,7 @@ from podling.aiokit.addresses import BACKLOG, listen
 
 
 class ApiListener:
-    """The listener that all API servers of the cluster inherit; closed, it keeps its address.
+    """The listener that all API servers inherit. It keeps its address even while it is closed.
 
     That holds for a port that was requested by number, not for one that the kernel chose.
     """
@@ -45,7 +45,7 @@ class LentListeners:
         self._borrowers: dict[tuple[str, int], set[int]] = {}
 
     def lend(self, address: str, port: int, borrower: int) -> socket.socket:
-        """The one listener of that address, for the process of pid `borrower`; raises OSError."""
+        """Return the shared listener of an address for the process `borrower`. Raises OSError."""
         listener = self._listeners.get((address, port))
         if listener is None:
             # Shared, as the proxies keep their listener when a fork server is replaced.
@@ -62,6 +62,6 @@ class LentListeners:
         borrowers.discard(borrower)
 
     def ended(self, pid: int) -> None:
-        """That process has ended: release what it has borrowed."""
+        """Release all listeners of a process that has exited."""
         for address, port in list(self._borrowers):
             self.release(address, port, pid)

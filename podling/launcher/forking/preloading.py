@@ -1,4 +1,4 @@
-"""Imports a command or a program quickly: imports are most of the time that a new cluster takes."""
+"""Speeds up the import of commands and programs, which is most of a new cluster's startup time."""
 
 import contextlib
 import dataclasses
@@ -16,13 +16,14 @@ from typing import Any
 from podling.cluster.private_files import write_private
 
 AUTHORITIES = "SSL_CERT_FILE"
-"""Where OpenSSL looks for the system's certificate authorities."""
+"""The environment variable that tells OpenSSL where the system's CA bundle is."""
 
 
 def preload(module: str) -> ModuleType:
-    """Import it, and leave what was imported to no collector.
+    """Import a module, and exclude the imported objects from garbage collection.
 
-    Passes of the collector would find nothing, and copy every page that forked processes share.
+    Collections would find no garbage among them, and would copy every page that forked processes
+    share.
     """
     if module in sys.modules:
         return sys.modules[module]
@@ -38,7 +39,9 @@ def preload(module: str) -> ModuleType:
 
 @contextlib.contextmanager
 def without_system_authorities() -> Iterator[None]:
-    """aiohttp loads them on import, for connections that name no authority; a cluster's do."""
+    """Keep aiohttp from loading the system's CA bundle on import; cluster connections name their
+    CA.
+    """
     authorities = os.environ.get(AUTHORITIES)
     os.environ[AUTHORITIES] = os.devnull
     try:

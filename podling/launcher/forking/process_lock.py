@@ -1,7 +1,7 @@
-"""Liveness: a lock file for each process of the cluster, held for the process's whole life.
+"""Lock files that show which processes are alive. Each process holds its lock until it exits.
 
-The kernel drops the lock when the process ends, however it ends; so a held lock is proof of life,
-and the pid inside it can be signalled without hitting a stranger that got a recycled number.
+The kernel drops the lock however the process ends. So a held lock proves that the process is alive,
+and the pid in the file can be signaled without hitting a process that reused the number.
 """
 
 import fcntl
@@ -49,12 +49,12 @@ def take(path: Path) -> int:
 
 
 def reserve(descriptor: int) -> None:
-    """Make room for `name_holder` before there is a process; raises OSError on a full disk."""
+    """Reserve disk space for `name_holder` before forking. Raises OSError on a full disk."""
     os.pwrite(descriptor, b" ", 0)
 
 
 def name_holder(descriptor: int, holder: Holder) -> None:
-    """Say in a lock that was taken which process has it."""
+    """Write the holder into a lock file that was taken."""
     os.pwrite(descriptor, json.dumps(asdict(holder)).encode(), 0)
 
 
@@ -75,7 +75,7 @@ def holder(path: Path) -> Holder | None:
 
 
 def _lock(descriptor: int, how: int) -> bool:
-    """Whether it could be acquired now."""
+    """Try to acquire the lock without waiting, and return whether that worked."""
     try:
         fcntl.flock(descriptor, how | fcntl.LOCK_NB)
     except BlockingIOError:

@@ -1,4 +1,4 @@
-"""Why a process of the cluster ended: what its log says since it was started."""
+"""Extracts from a process's log why it exited."""
 
 import os
 from pathlib import Path
@@ -11,7 +11,7 @@ GRAVE = ("ERROR", "CRITICAL")
 
 
 def end_of(layout: Layout, name: str) -> int:
-    """Where the log of the process ends now; its next life begins there."""
+    """Return the current size of the process's log, where the output of its next run will begin."""
     try:
         return layout.log(name).stat().st_size
     except OSError:
@@ -19,9 +19,9 @@ def end_of(layout: Layout, name: str) -> int:
 
 
 def reason(layout: Layout, name: str, since: int = 0) -> str:
-    """What the process complained of after `since`, or its last words if it did not complain.
+    """Return the errors that the process logged after the offset `since`, or else its last lines.
 
-    Tracebacks stay in the log, whose path is the last line.
+    Tracebacks are left out. The last line of the result is the log's path.
     """
     path = layout.log(name)
     lines = _last_lines(path, since)

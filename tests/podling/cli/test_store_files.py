@@ -139,5 +139,5 @@ def test_recover_reports_first_and_does_then(directory: Path) -> None:
 
     again = podling("recover", directory)
     assert again.exit_code == 0
-    assert "alone already: nothing to do" in again.output
+    assert "is already a cluster with only" in again.output
     assert "voters a (m1, http://127.0.0.1:2390) (entry 10)" in podling("inspect", directory).output

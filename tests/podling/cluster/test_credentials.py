@@ -113,9 +113,9 @@ def strange_authority(layout: Layout) -> None:
         (lambda layout: copy(layout, "admin", "replica-1"), "it is for .*CN=kubernetes-admin"),
         (
             lambda layout: layout.key("replica-1").write_bytes(layout.key("admin").read_bytes()),
-            "the key is another one's",
+            "the key belongs to another certificate",
         ),
-        (strange_authority, "another authority signed it"),
+        (strange_authority, "another CA signed it"),
     ],
 )
 def test_a_certificate_that_is_damaged_or_wrong_is_replaced(

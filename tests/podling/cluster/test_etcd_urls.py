@@ -110,7 +110,7 @@ def test_a_cluster_is_a_list_of_names_with_urls() -> None:
         ("http://10.0.0.1:1", "NAME=URL"),
         ("=http://10.0.0.1:1", "NAME=URL"),
         ("a=10.0.0.1:1", "must begin with http"),
-        ("a=http://10.0.0.1:1,b=http://10.0.0.1:1", "http://10.0.0.1:1 is there twice"),
+        ("a=http://10.0.0.1:1,b=http://10.0.0.1:1", "http://10.0.0.1:1 is listed twice"),
     ],
 )
 def test_what_is_no_cluster_is_refused(text: str, words: str) -> None:

@@ -36,7 +36,7 @@ def test_a_short_failing_schedule_is_printed_saved_and_fails_when_replayed(tmp_p
     without_bug = CliRunner().invoke(simulate, replay)
 
     assert found.exit_code == again.exit_code == 1
-    assert "  as it is with " in found.output
+    assert "  reduced to " in found.output
     assert "  violated: " in again.output
     assert without_bug.exit_code == 0
 
