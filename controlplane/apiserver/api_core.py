@@ -11,71 +11,38 @@ from functools import partial
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver import bootstrap, cluster_dns, published_objects
 from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.admission import built_in as admission
+from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
+from podling.controlplane.apiserver.allocators.node_ports import NodePorts
+from podling.controlplane.apiserver.allocators.service_addresses import (
+    AddressClaims,
+    ServiceAddresses,
+    ServiceRange,
+)
+from podling.controlplane.apiserver.allocators.service_node_ports import ServiceNodePorts
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.authentication.config import (
     Authentication,
 )
-from podling.controlplane.apiserver.bootstrap import Bootstrap, FirstObject
+from podling.controlplane.apiserver.bootstrap import cluster_dns, published_objects, system_objects
+from podling.controlplane.apiserver.bootstrap.default_policy import DefaultPolicy
+from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
+from podling.controlplane.apiserver.bootstrap.system_objects import Bootstrap, FirstObject
 from podling.controlplane.apiserver.custom_resources.definition_controller import (
     DefinitionController,
     DefinitionDependencies,
 )
-from podling.controlplane.apiserver.default_policy import DefaultPolicy
-from podling.controlplane.apiserver.documents.discovery import Discovery
-from podling.controlplane.apiserver.documents.issuer import KEYS, IssuerDocuments
-from podling.controlplane.apiserver.documents.openapi import OpenApi
 from podling.controlplane.apiserver.event_batches import EventBatches
 from podling.controlplane.apiserver.metrics import ApiMetrics
-from podling.controlplane.apiserver.new_objects import NewObjects
 from podling.controlplane.apiserver.readiness import Readiness
-from podling.controlplane.apiserver.registry.access_plugins import (
-    DeviceAdminAccess,
-    EscalationPrevention,
-    NodeRestriction,
-    SignerPermissions,
-)
-from podling.controlplane.apiserver.registry.admission import AdmissionChain, AdmissionPlugin
-from podling.controlplane.apiserver.registry.admission_plugins import (
-    DefaultTolerationSeconds,
-    NamespaceLifecycle,
-    PodResizeValidator,
-    PodTopologyLabels,
-)
-from podling.controlplane.apiserver.registry.class_plugins import Priority, RuntimeClass
-from podling.controlplane.apiserver.registry.existing import Existing
-from podling.controlplane.apiserver.registry.limit_ranger import LimitRanger
 from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
-from podling.controlplane.apiserver.registry.resource_quota import ResourceQuota
-from podling.controlplane.apiserver.registry.service_account_admission import ServiceAccount
-from podling.controlplane.apiserver.registry.storage_plugins import (
-    DefaultClass,
-    PersistentVolumeClaimResize,
-    StorageObjectInUseProtection,
-)
 from podling.controlplane.apiserver.registry.write_hooks import Hooks
-from podling.controlplane.apiserver.resources.built_in import BINDING, built_in, unstored
+from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
-from podling.controlplane.apiserver.resources.measured import MEASURED
 from podling.controlplane.apiserver.resources.record import Resource
-from podling.controlplane.apiserver.rest.component_statuses import ComponentStatuses
-from podling.controlplane.apiserver.rest.documents import RestDocuments
-from podling.controlplane.apiserver.rest.evictions import Evictions
 from podling.controlplane.apiserver.rest.in_flight import InFlight
-from podling.controlplane.apiserver.rest.logs import RestLogs
-from podling.controlplane.apiserver.rest.objects import RestObjects
-from podling.controlplane.apiserver.rest.own_usage import OwnUsage
-from podling.controlplane.apiserver.rest.paths import RestPaths
-from podling.controlplane.apiserver.rest.proxy import RestProxy
-from podling.controlplane.apiserver.rest.request_handler import RequestHandler
-from podling.controlplane.apiserver.rest.resource_metrics import ResourceMetrics
-from podling.controlplane.apiserver.rest.responses import Responses
-from podling.controlplane.apiserver.rest.reviews import Reviews
-from podling.controlplane.apiserver.rest.streams import RestStreams
-from podling.controlplane.apiserver.rest.subresources import RestSubresources
-from podling.controlplane.apiserver.rest.token_requests import TokenRequests, TokenReviews
-from podling.controlplane.apiserver.rest.unstored import Handler, creation
+from podling.controlplane.apiserver.rest_assembly import RestAssembly
 from podling.controlplane.apiserver.server_leases import (
     component_pods,
     endpoints_plan,
@@ -89,14 +56,6 @@ from podling.controlplane.apiserver.server_leases.endpoint_reconciler import (
 )
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import OwnLease
-from podling.controlplane.apiserver.service_claims.claim_repair import ClaimRepair
-from podling.controlplane.apiserver.service_claims.node_ports import NodePorts
-from podling.controlplane.apiserver.service_claims.service_addresses import (
-    AddressClaims,
-    ServiceAddresses,
-    ServiceRange,
-)
-from podling.controlplane.apiserver.service_claims.service_node_ports import ServiceNodePorts
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.compactor import Compactor
 from podling.controlplane.apiserver.storage.event_leases import EventLeases
@@ -107,26 +66,12 @@ from podling.controlplane.apiserver.watch_cache.object_lists import REFRESH_SECO
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
 from podling.controlplane.apiserver.webhook_client import WebhookClient
-from podling.kube import schema_descriptions
 from podling.kube.kinds import (
-    COMPONENT_STATUS,
     ENDPOINT_SLICE,
     ENDPOINTS,
     EVENT,
-    INGRESS,
-    LEASE,
-    LIMIT_RANGE,
-    NAMESPACE,
-    NODE,
-    PERSISTENT_VOLUME_CLAIM,
     POD,
-    PRIORITY_CLASS,
-    RESOURCE_QUOTA,
-    RUNTIME_CLASS,
     SERVICE,
-    SERVICE_ACCOUNT,
-    STORAGE_CLASS,
-    TOKEN_REVIEW,
     Kind,
 )
 from podling.kube.objects import errors
@@ -176,9 +121,23 @@ class ApiCore:
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
-        self.handler = self._handler()
+        self.handler = RestAssembly(
+            config,
+            dependencies,
+            self.catalogue,
+            self.cache,
+            self._cached,
+            self.lists,
+            self.watches,
+            self.registry,
+            self.access,
+            self.authentication,
+            self.in_flight,
+            self.metrics,
+            self.readiness,
+        ).handler()
         new = NewObjects(
-            storage, self.lists.refresh, dependencies.clock, dependencies.ids, bootstrap.USER
+            storage, self.lists.refresh, dependencies.clock, dependencies.ids, system_objects.USER
         )
         self._bootstrap = Bootstrap(
             self.registry,
@@ -305,7 +264,7 @@ class ApiCore:
         )
 
     def _published(self, kind: Kind, concerns: Concerns, plan: Plan) -> PublishedKind:
-        call = partial(self.registry.call, bootstrap.USER)
+        call = partial(self.registry.call, system_objects.USER)
         return PublishedKind(
             self.registry, self.cache, self.catalogue.of(kind), call, concerns, plan
         )
@@ -318,44 +277,21 @@ class ApiCore:
         self._range = ServiceRange(ipaddress.ip_network(config.service_range))
         self._claims = AddressClaims(storage, dependencies.clock, dependencies.ids)
         self._node_ports = NodePorts(storage, dependencies.rng)
-        plugins: dict[str, AdmissionPlugin] = {
-            "NodeRestriction": NodeRestriction(self.access, self.cache, self.catalogue),
-            "NamespaceLifecycle": NamespaceLifecycle(self._existing(NAMESPACE)),
-            "LimitRanger": LimitRanger(self._existing(LIMIT_RANGE)),
-            "ServiceAccount": ServiceAccount(self._existing(SERVICE_ACCOUNT), dependencies.rng),
-            "Priority": Priority(self._existing(PRIORITY_CLASS)),
-            "DefaultTolerationSeconds": DefaultTolerationSeconds(
-                config.not_ready_toleration_seconds, config.unreachable_toleration_seconds
-            ),
-            "PersistentVolumeClaimResize": PersistentVolumeClaimResize(
-                self._existing(STORAGE_CLASS)
-            ),
-            "StorageObjectInUseProtection": StorageObjectInUseProtection(),
-            "PodTopologyLabels": PodTopologyLabels(self._existing(NODE)),
-            "PodResizeValidator": PodResizeValidator(self._existing(NODE)),
-            "RuntimeClass": RuntimeClass(self._existing(RUNTIME_CLASS)),
-            "DefaultStorageClass": DefaultClass(
-                PERSISTENT_VOLUME_CLAIM, self.cache, self.catalogue
-            ),
-            "DefaultIngressClass": DefaultClass(INGRESS, self.cache, self.catalogue),
-        }
-        enabled = [each for name, each in plugins.items() if name not in config.disabled_plugins]
-        always = (
-            EscalationPrevention(self.access),
-            SignerPermissions(self.access),
-            DeviceAdminAccess(self._existing(NAMESPACE)),
+        plugins = admission.PluginDependencies(
+            self.cache,
+            storage,
+            self.catalogue,
+            self.access,
+            dependencies.clock,
+            dependencies.rng,
+            config.not_ready_toleration_seconds,
+            config.unreachable_toleration_seconds,
         )
         return Registry(
             RegistryDependencies(
                 storage=storage,
-                admission=AdmissionChain([*enabled, *always]),
-                quota=ResourceQuota(
-                    self.cache,
-                    storage,
-                    self.catalogue.of(RESOURCE_QUOTA),
-                    dependencies.clock,
-                    enabled="ResourceQuota" not in config.disabled_plugins,
-                ),
+                admission=admission.chain(plugins, config.disabled_plugins),
+                quota=admission.quota(plugins, config.disabled_plugins),
                 hooks={SERVICE: self._service_hooks()},
                 lease_for=EventLeases(storage, config.event_ttl_seconds),
                 cached=self._lookup_cached,
@@ -363,34 +299,24 @@ class ApiCore:
                 ids=dependencies.ids,
                 rng=dependencies.rng,
                 heavy=self.heavy,
+                values_max=config.values_max,
             )
         )
 
-    def _issuer_documents(self) -> IssuerDocuments | None:
-        config, tokens = self._config.authentication.service_accounts, self.authentication.tokens
-        if config is None or tokens is None:
-            return None
-        keys, own = tokens.keys, f"https://{self._config.advertised}{KEYS}"
-        jwks_uri = config.jwks_uri or own
-        return IssuerDocuments(config.issuers[0], jwks_uri, keys.algorithms, keys.key_set())
-
     def _default_policy(self, new: NewObjects) -> DefaultPolicy:
-        return DefaultPolicy(self.registry, new, self.cache, self.catalogue, bootstrap.USER)
-
-    def _existing(self, kind: Kind) -> Existing:
-        return Existing(self.cache, self._storage, self.catalogue.of(kind))
+        return DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)
 
     def _first_objects(self) -> list[FirstObject]:
         own = self._config.advertised
-        port = own.port if own else bootstrap.HTTPS
+        port = own.port if own else system_objects.HTTPS
         return [
-            *bootstrap.namespaces(),
-            *bootstrap.priority_classes(),
-            bootstrap.kubernetes_service(self._range.kubernetes, port),
+            *system_objects.namespaces(),
+            *system_objects.priority_classes(),
+            system_objects.kubernetes_service(self._range.kubernetes, port),
             *cluster_dns.service(self._config.cluster_dns),
-            *bootstrap.flow_control(),
-            *bootstrap.storage_classes(),
-            bootstrap.service_network(self._config.service_range),
+            *system_objects.flow_control(),
+            *system_objects.storage_classes(),
+            system_objects.service_network(self._config.service_range),
             *published_objects.client_ca(self._config.client_ca),
             published_objects.token_tracking(self._dependencies.clock()),
             *published_objects.api_services(),
@@ -414,7 +340,7 @@ class ApiCore:
                 self._storage,
                 self.cache,
                 self.catalogue,
-                bootstrap.USER,
+                system_objects.USER,
                 self._webhooks.call_webhook,
                 self._dependencies.ids,
                 self.heavy,
@@ -422,72 +348,6 @@ class ApiCore:
                 self._dependencies.on_death,
             )
         )
-
-    def _handler(self) -> RequestHandler:
-        dependencies = self._dependencies
-        objects = RestObjects(
-            self.registry, self.lists, self.watches, dependencies.clock, self.heavy, self.access
-        )
-        documents = RestDocuments(
-            Discovery(self.catalogue),
-            OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load),
-            self._issuer_documents(),
-            self.heavy,
-            self.lists.refresh,
-        )
-        paths = RestPaths(
-            documents,
-            self.readiness,
-            self._metrics_text,
-            dependencies.store,
-            self._config.podling_version,
-        )
-        subresources = self._subresources(objects)
-        answers = {
-            **Reviews(self.access).answers,
-            TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
-        }
-        components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
-        shown = self._config.components
-        own = OwnUsage(shown.replica, dependencies.clock) if shown else None
-        usage = ResourceMetrics(self.lists, self.catalogue, dependencies.node_logs, own)
-        handlers: dict[Kind, Handler] = {
-            BINDING: partial(subresources.create_binding, self.catalogue.of(POD)),
-            COMPONENT_STATUS: components.handle,
-            **{kind: creation(objects, answer) for kind, answer in answers.items()},
-            **dict.fromkeys(MEASURED, usage.handle),
-        }
-        self.catalogue.replace((), unstored(handlers))
-        return RequestHandler(
-            self.catalogue,
-            self.access,
-            self.in_flight,
-            objects,
-            subresources,
-            handlers,
-            paths,
-            Responses(self.heavy, dependencies.ids, self.metrics.observe),
-        )
-
-    def _subresources(self, objects: RestObjects) -> RestSubresources:
-        registry, catalogue, rng = self.registry, self.catalogue, self._dependencies.rng
-        nodes, node_kind = self._dependencies.node_logs, catalogue.of(NODE)
-        return RestSubresources(
-            registry,
-            objects,
-            RestLogs(registry, nodes, node_kind),
-            RestStreams(registry, nodes, node_kind),
-            RestProxy(registry, self.lists, catalogue, nodes, rng, self.heavy),
-            TokenRequests(registry, self._cached, catalogue, self.authentication.tokens),
-            Evictions(registry, self.lists, catalogue),
-        )
-
-    def _metrics_text(self) -> bytes:
-        self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)
-        self.metrics.in_flight.labels("mutating").set(self.in_flight.writes)
-        self.metrics.watches.labels("WATCH").set(self.cache.watch_count())
-        self.metrics.cache_revision.set(self.cache.revision)
-        return self.metrics.text()
 
     def _cluster_ip(self, namespace: str, name: str) -> str:
         found = self._lookup_cached(self.catalogue.of(SERVICE), namespace, name)

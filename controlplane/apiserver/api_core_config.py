@@ -13,10 +13,10 @@ from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
 )
 from podling.controlplane.apiserver.heavy_work import HeavyWork
+from podling.controlplane.apiserver.rest.handlers.logs import NodeLogs, NodeStreams
+from podling.controlplane.apiserver.rest.handlers.proxy import ProxyClient
 from podling.controlplane.apiserver.rest.in_flight import InFlightConfig
-from podling.controlplane.apiserver.rest.logs import NodeLogs, NodeStreams
 from podling.controlplane.apiserver.rest.paths import StoreReports
-from podling.controlplane.apiserver.rest.proxy import ProxyClient
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import LeaseTimings
@@ -58,6 +58,9 @@ class ApiCoreConfig:
     """Pods may have addresses in 127.0.0.0/8."""
     watch_buffer_bytes: int = 16 << 20
     """What may wait for one watching client before it is cut off."""
+    values_max: int = 125_000
+    """The most JSON values in a stored object, defaults included; a dense CRD of 1.5 MiB has
+    110,000. A request body may have more, so that any object that was read can be sent back."""
     in_flight: InFlightConfig = field(default_factory=InFlightConfig)
     watch_cache: WatchCacheConfig = field(default_factory=WatchCacheConfig)
 
@@ -74,7 +77,7 @@ class ApiCoreDependencies:
     ids: IdSource
     rng: Random
     metrics: CollectorRegistry
-    node_logs: NodeClient
+    nodes: NodeClient
     """Requests logs and streams from kubelets, and connects to the backends of `/proxy`."""
     on_death: OnDeath
     """Called when a task dies that the server cannot run without."""

@@ -1,4 +1,4 @@
-"""`podling backup`, and what `podling up --restore` does before it starts a cluster."""
+"""The command `podling backup`, and the restore step of `podling up --restore`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -6,37 +6,46 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
+from podling.admin.backups import archive, schedule
+from podling.admin.backups.schedule import Schedule
+from podling.admin.machines.administration import Administration
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import local_cluster, say
+from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, duration
-from podling.launcher import cluster_file
-from podling.launcher.backups import archive, schedule
-from podling.launcher.backups.schedule import Schedule
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import Layout
-from podling.launcher.machines import roster
-from podling.launcher.machines.administration import Administration
-from podling.launcher.private_files import LOCK_SECONDS, locked
-from podling.launcher.waiting import Deadline
+from podling.cli.progress import progress, say
+from podling.cluster import cluster_file, roster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import LOCK_SECONDS, locked
+from podling.cluster.waiting import Deadline
 
 
 @click.command()
 @directory
 @click.argument("path", required=False, type=click.Path(path_type=Path))
 @click.option(
-    "--every", type=duration, help="Now and from now on, into the folder PATH; 0: no more."
+    "--every",
+    type=duration,
+    help="Back up now, and then at this interval, such as 6h, into the directory PATH; 0 ends "
+    "the schedule.",
 )
 @click.option(
-    "--keep", type=click.IntRange(1), default=14, show_default=True, help="Of the scheduled ones."
+    "--keep",
+    type=click.IntRange(1),
+    default=14,
+    show_default=True,
+    metavar="N",
+    help="With --every, the number of scheduled backups to keep.",
 )
 @click.option("--scheduled", is_flag=True, hidden=True)
 @click.pass_obj
 def backup(
     layout: Layout, path: Path | None, every: float | None, keep: int, scheduled: bool
 ) -> None:
-    """Save the cluster's objects and keys to the file or folder PATH; not what is in volumes.
+    """Back up the cluster's objects and keys to the file or directory PATH.
 
-    Without PATH, to `backups` in the cluster's folder. `podling up --restore FILE` reads it.
+    The contents of volumes are not included. Without PATH, the backup goes to `backups` in the
+    cluster's directory. Restore it with `podling up --restore FILE`.
     """
     context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
     layout.check_owner()
@@ -66,7 +75,7 @@ def backup(
 
 
 def _follow(layout: Layout, planned: Schedule) -> None:
-    """Old backups go only when the new one is on disk."""
+    """Make a scheduled backup, and delete old ones only after the new one is on disk."""
     now = system_wall_clock()
     _save(layout, planned.next_file(now), planned)
     planned.prune()
@@ -74,16 +83,17 @@ def _follow(layout: Layout, planned: Schedule) -> None:
 
 
 def _save(layout: Layout, path: Path, planned: Schedule | None = None) -> None:
-    archive.save(layout, path, say, planned)
+    archive.save(layout, path, say, planned, progress)
     click.echo(f"saved {path}")
 
 
 @click.command()
 @click.pass_obj
 def restore(layout: Layout, path: Path, spec: ClusterSpec, given: set[str], new_keys: bool) -> None:
-    """A command of its own, so that `up` imports the store only when it has a backup to read."""
+    """Restore a backup. This is a separate command so that `up` imports the store only for it."""
     say(f"restoring {path}")
-    with local_cluster(layout).one_at_a_time(Deadline(archive.SNAPSHOT_SECONDS, say)):
+    deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
+    with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
         former = archive.restore(layout, path, spec, given, new_keys=new_keys)
     if former is not None:
-        say(f"warning: no backups are scheduled any more; to go on as before: {former.command()}")
+        say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")

@@ -1,4 +1,4 @@
-"""`podling conformance`: the conformance tests of Kubernetes, against any cluster."""
+"""The command `podling conformance`, which runs conformance tests against any cluster."""
 
 import importlib.util
 import os
@@ -10,10 +10,10 @@ import click
 
 import podling
 from podling.cli.options import directory
-from podling.launcher.layout import Layout
+from podling.cluster.layout import Layout
 
 TEST_SECONDS = 300
-"""As in the tests' pytest.ini."""
+"""The timeout of one test, as in the tests' pytest.ini."""
 NEEDED = ("pytest", "pytest_timeout", "urllib3", "xdist")
 TESTS = Path(podling.__file__).with_name("conformance")
 
@@ -23,17 +23,36 @@ TESTS = Path(podling.__file__).with_name("conformance")
 @click.option(
     "--kubeconfig",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="The cluster to test, instead of the one in --dir or, without that, of $KUBECONFIG.",
+    help="Kubeconfig of the cluster to test (default: the cluster in --dir if there is one, or "
+    "else $KUBECONFIG).",
 )
-@click.option("--sig", default="", help="Only tests of these SIGs, as in apps,network.")
-@click.option("--needs", default="", help="Only tests of these levels, as in A,C.")
-@click.option("--workers", default=4, show_default=True, type=click.IntRange(1, 64))
+@click.option(
+    "--sig",
+    default="",
+    metavar="LIST",
+    help="Run only the tests of these Kubernetes SIGs, such as apps,network (default: all).",
+)
+@click.option(
+    "--needs",
+    default="",
+    metavar="LIST",
+    help="Run only the tests of these levels, such as A,C (default: all).",
+)
+@click.option(
+    "--workers",
+    default=4,
+    show_default=True,
+    type=click.IntRange(1, 64),
+    metavar="N",
+    help="Number of tests to run in parallel.",
+)
 @click.option(
     "--patience",
     default=1.0,
     show_default=True,
     type=click.FloatRange(min=1),
-    help="Multiply every time limit by this, for a busy machine.",
+    metavar="FACTOR",
+    help="Multiply every timeout by this factor, for a busy machine.",
 )
 @click.argument("pytest_options", nargs=-1, type=click.UNPROCESSED)
 @click.pass_obj
@@ -46,11 +65,12 @@ def conformance(
     patience: float,
     pytest_options: tuple[str, ...],
 ) -> None:
-    """Run the conformance tests of Kubernetes against a cluster, and print a table by SIG.
+    """Run Podling's port of the Kubernetes conformance tests against a cluster.
 
-    The levels: A, the API alone; C, and controllers; S, and pods that are scheduled; P, and real
-    processes in them; W, webhooks; R, root file systems and users; N, the pod network. Exits with 0
-    only if every test passed. What follows `--` is for pytest: -- -k watch --tb=short.
+    The results are printed by SIG, and the exit status is 0 only if every test passed. Each test
+    has a level that says what it needs: A, only the API; C, controllers; S, scheduled pods; P, real
+    processes in pods; W, webhooks; R, root file systems and users; N, the pod network. Arguments
+    after `--` go to pytest, as in: -- -k watch --tb=short
     """
     if missing := [name for name in NEEDED if importlib.util.find_spec(name) is None]:
         raise click.ClickException(

@@ -1,16 +1,15 @@
-"""`podling kubectl`: the real kubectl, pointed at this cluster."""
+"""The command `podling kubectl`, which runs the real kubectl against this cluster."""
 
 import os
-import shutil
-import sys
 from pathlib import Path
 
 import click
 
 from podling.cli.options import directory
+from podling.cluster import kubectl_program
+from podling.cluster.layout import Layout
 from podling.launcher import strays
 from podling.launcher.forking import process_lock
-from podling.launcher.layout import Layout
 
 
 @click.command(
@@ -25,13 +24,9 @@ from podling.launcher.layout import Layout
 @click.pass_obj
 def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
     """Run the real kubectl against this cluster."""
-    beside = Path(sys.executable).with_name("kubectl")
-    program = str(beside) if beside.exists() else shutil.which("kubectl")
+    program = kubectl_program.find()
     if program is None:
-        raise click.ClickException(
-            "kubectl is not installed. Put it on the PATH, or install Podling with its extra "
-            "`kubectl`, as in: pip install '.[kubectl]'"
-        )
+        raise click.ClickException(kubectl_program.MISSING)
     if not layout.kubeconfig.exists():
         strays.check_none(layout)
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")
@@ -44,7 +39,10 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
 
 
 def _without_colon(path: Path) -> str:
-    """$KUBECONFIG is a list with colons; --kubeconfig would not reach kubectl's plugins."""
+    """Return a path without a colon, which separates entries in $KUBECONFIG.
+
+    The flag --kubeconfig is no alternative, because kubectl's plugins do not receive it.
+    """
     if os.pathsep not in str(path):
         return str(path)
     directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)

@@ -1,52 +1,98 @@
-"""`podling join`, `token`, `machine` and `kubeconfig`: a cluster over several machines."""
+"""The commands `podling join`, `token` and `machine`, for clusters of several machines."""
 
 import click
-import yaml
 
+from podling.admin.machines import joining
+from podling.admin.machines.administration import Administration
+from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import announce, local_cluster, say
+from podling.cli.cluster import announce, local_cluster
 from podling.cli.options import directory, duration
+from podling.cli.progress import progress, say
 from podling.cli.status import aligned
+from podling.cluster import membership, roster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import Deadline
 from podling.kube.objects import timestamps
-from podling.launcher import cluster_file, credentials
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.layout import Layout
-from podling.launcher.machines import joining, membership, roster
-from podling.launcher.machines.administration import Administration, check_administers
-from podling.launcher.machines.tokens import Token
-from podling.launcher.waiting import Deadline
 
 
 @click.command()
 @directory
 @click.argument("address")
-@click.option("--token", required=True, envvar="PODLING_TOKEN", help="Also $PODLING_TOKEN.")
-@click.option("--role", type=click.Choice(roster.ROLES), default="both", show_default=True)
-@click.option("--name", default=membership.default_name, help="Of this machine; else its hostname.")
-@click.option("--advertise", default="", help="This machine's address; else by its routes.")
-@click.option("--timeout", default=300.0, show_default=True, help="Seconds until all is Ready.")
+@click.option(
+    "--token",
+    required=True,
+    envvar="PODLING_TOKEN",
+    metavar="TOKEN",
+    help="Join token from `podling token create`. Also set by $PODLING_TOKEN.",
+)
+@click.option(
+    "--role",
+    type=click.Choice(roster.ROLES),
+    default="both",
+    show_default=True,
+    help="Whether this machine runs a control-plane replica, a node, or both.",
+)
+@click.option(
+    "--name",
+    default=membership.default_name,
+    metavar="NAME",
+    help="Name of this machine in the cluster (default: its hostname).",
+)
+@click.option(
+    "--advertise",
+    default="",
+    metavar="ADDRESS",
+    help="IP address at which other machines reach this one (default: the address from which "
+    "it reaches the cluster).",
+)
+@click.option(
+    "--timeout",
+    default=300.0,
+    show_default=True,
+    metavar="SECONDS",
+    help="Seconds to wait for this machine to become Ready.",
+)
 @click.pass_obj
 def join(layout: Layout, /, address: str, token: str, timeout: float, **machine: str) -> None:
     """Add this machine to the cluster that has a replica at ADDRESS."""
     launcher, deadline = local_cluster(layout), Deadline(timeout, say)
     spec = joining.JoinSpec(address, Token.parse(token), **machine)
-    with launcher.one_at_a_time(deadline):
+    with (
+        progress(lambda: f"step 1 of 2: registering at {address}"),
+        launcher.one_at_a_time(deadline),
+    ):
         joining.join(layout, spec, system_wall_clock, deadline, say)
-    announce(layout, launcher.up(ClusterSpec(), deadline.remaining))
+    with progress(lambda: "step 2 of 2: starting this machine and catching up with the cluster"):
+        cluster = launcher.up(ClusterSpec(), deadline.remaining)
+    announce(layout, cluster)
     if len(roster.load(layout).replicas) == 2:
         say("with two replicas the loss of either stops the API: join a third")
 
 
 @click.group()
 def token() -> None:
-    """Tokens with which machines join."""
+    """Manage the tokens with which machines join."""
 
 
 @token.command()
 @directory
-@click.option("--ttl", type=duration, default="1h", show_default=True)
-@click.option("--uses", type=click.IntRange(1), default=1, help="How many machines it admits.")
-@click.option("--nodes-only", is_flag=True, help="No replicas, which get the cluster's keys.")
+@click.option(
+    "--ttl", type=duration, default="1h", show_default=True, help="How long the token is valid."
+)
+@click.option(
+    "--uses",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of machines that can join with the token (default: 1).",
+)
+@click.option(
+    "--nodes-only",
+    is_flag=True,
+    help="Admit only nodes. A machine with a replica would receive the cluster's private keys.",
+)
 @click.pass_obj
 def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
     """Print a `podling join` command with a new token."""
@@ -58,7 +104,7 @@ def create(layout: Layout, ttl: float, uses: int, nodes_only: bool) -> None:
 @directory
 @click.pass_obj
 def list_tokens(layout: Layout) -> None:
-    """Show the tokens; their secrets are not kept."""
+    """List the tokens. Their secrets are not stored, so they cannot be shown."""
     rows = [("ID", "EXPIRES", "ADMITS", "USES LEFT", "USED BY")]
     for grant in Administration(layout, system_wall_clock, say).tokens():
         expired = grant.expiration <= system_wall_clock()
@@ -74,7 +120,7 @@ def list_tokens(layout: Layout) -> None:
 @click.argument("token_id", metavar="ID")
 @click.pass_obj
 def revoke(layout: Layout, token_id: str) -> None:
-    """Revoke a token; machines that joined with it stay."""
+    """Revoke a token. Machines that already joined with it stay in the cluster."""
     token_id = token_id.partition(".")[0]
     Administration(layout, system_wall_clock, say).revoke(token_id)
     click.echo(f"revoked {token_id}")
@@ -82,7 +128,7 @@ def revoke(layout: Layout, token_id: str) -> None:
 
 @click.group()
 def machine() -> None:
-    """The machines of a cluster; `podling status` lists them."""
+    """Manage the machines of a cluster. `podling status` lists them."""
 
 
 @machine.command()
@@ -90,29 +136,20 @@ def machine() -> None:
 @click.argument("name")
 @click.pass_obj
 def remove(layout: Layout, name: str) -> None:
-    """Remove a machine for good, with its replica and its Node. Drain one that still runs first."""
+    """Permanently remove a machine, with its replica and its Node.
+
+    If the machine is still running, drain its Node first.
+    """
     say(f"removing {name} from the store, and its Node")
     removed = Administration(layout, system_wall_clock, say).remove(name)
     click.echo(f"removed {name}, and revoked its certificates")
     if removed.has_node:
         say(
-            "what its local volumes held is gone: delete their PersistentVolumeClaims and the pods "
-            "that use them, so that those get new ones"
+            "the data of its local volumes is gone: delete their PersistentVolumeClaims and the "
+            "pods that use them, so that new volumes are provisioned"
         )
     if removed.has_replica:
         say(
             "its disk has the keys of the cluster: erase it. If it was stolen, replace them: "
             "`podling backup FILE`, then begin again with `podling up --restore FILE --new-keys`"
         )
-
-
-@click.command()
-@directory
-@click.pass_obj
-def kubeconfig(layout: Layout) -> None:
-    """Print an administrator's kubeconfig for use elsewhere, with a context for each replica."""
-    cluster = cluster_file.load(layout.cluster_file)
-    check_administers(layout, cluster)
-    signer = credentials.authority(layout, cluster, system_wall_clock)
-    content = credentials.portable_kubeconfig(signer, roster.all_replicas(layout, cluster))
-    click.echo(yaml.safe_dump(content), nl=False)

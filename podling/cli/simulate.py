@@ -1,4 +1,4 @@
-"""`podling simulate`: whole systems in one process, on virtual time, decided by a seed."""
+"""The command `podling simulate`, which runs deterministic simulations."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -20,26 +20,53 @@ from podling.simulate.store.shrinking import shrink
 
 @click.group()
 def simulate() -> None:
-    """Run whole systems on virtual time, with every fault there is, decided by a seed."""
+    """Run deterministic simulations with injected faults, on virtual time."""
 
 
 @simulate.command()
-@click.option("--seed", type=int, help="What decides everything; drawn if it is not given.")
-@click.option("--steps", type=click.IntRange(0), default=200, show_default=True, help="Events.")
-@click.option("--seeds", type=click.IntRange(1), default=1, help="Run so many, from --seed on.")
-@click.option("--trace", is_flag=True, help="Print everything that happens, a line each.")
-@click.option("--inject", type=click.Choice(list(BUGS)), help="Inject a bug, to see it found.")
-@click.option("--shrink/--no-shrink", "shrinking", default=True, help="Make what fails short.")
+@click.option(
+    "--seed",
+    type=int,
+    metavar="N",
+    help="Random seed, which determines the whole run (default: a random one).",
+)
+@click.option(
+    "--steps",
+    type=click.IntRange(0),
+    default=200,
+    show_default=True,
+    metavar="N",
+    help="Number of client operations and faults to schedule in each run.",
+)
+@click.option(
+    "--seeds",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
+)
+@click.option("--trace", is_flag=True, help="Print a line for everything that happens.")
+@click.option(
+    "--inject",
+    type=click.Choice(list(BUGS)),
+    help="Inject a known bug, to see how the checks find it.",
+)
+@click.option(
+    "--shrink/--no-shrink",
+    "shrinking",
+    default=True,
+    help="Reduce a failing schedule to a shorter one that still fails (default: on).",
+)
 @click.option(
     "--schedule",
     "replayed",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Replay a saved schedule instead of a seed's.",
+    help="Replay a schedule that --save wrote, instead of generating one from a seed.",
 )
 @click.option(
     "--save",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Write the schedule here; of a run that fails, the short one.",
+    help="Write the schedule to this file. If the run fails, the reduced schedule is written.",
 )
 @click.pass_context
 def store(  # noqa: PLR0913 - one for each option
@@ -53,10 +80,10 @@ def store(  # noqa: PLR0913 - one for each option
     replayed: Path | None,
     save: Path | None,
 ) -> None:
-    """Members of the store under crashes, partitions, failing disks and clocks that drift.
+    """Simulate the store under crashes, partitions, failing disks and drifting clocks.
 
-    Checks all the time what Raft and etcd promise, and at the end whether what clients saw is
-    linearizable. The same seed and steps give the same run, to the byte of its trace.
+    The guarantees of Raft and etcd are checked throughout, and the clients' history is checked for
+    linearizability at the end. The same seed and steps give exactly the same run.
     """
     bug = BUGS[inject] if inject is not None else None
     for schedule in _schedules(seed, steps, seeds, replayed):
@@ -77,22 +104,39 @@ def store(  # noqa: PLR0913 - one for each option
 
 
 @simulate.command()
-@click.option("--seed", type=int, help="What decides everything; drawn if it is not given.")
-@click.option("--seeds", type=click.IntRange(1), default=1, help="How many, from --seed on.")
 @click.option(
-    "--scenario", "names", type=click.Choice(list(SCENARIOS)), multiple=True, help="Default: all."
+    "--seed",
+    type=int,
+    metavar="N",
+    help="Random seed, which determines the whole run (default: a random one).",
 )
-@click.option("--trace", is_flag=True, help="Print every write and every fault, a line each.")
 @click.option(
-    "--inject", type=click.Choice(list(cluster_bugs.BUGS)), help="Inject a bug, to see it found."
+    "--seeds",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
+)
+@click.option(
+    "--scenario",
+    "names",
+    type=click.Choice(list(SCENARIOS)),
+    multiple=True,
+    help="Scenario to run (default: all). Repeatable.",
+)
+@click.option("--trace", is_flag=True, help="Print a line for every write and every fault.")
+@click.option(
+    "--inject",
+    type=click.Choice(list(cluster_bugs.BUGS)),
+    help="Inject a known bug, to see how the checks find it.",
 )
 def cluster(
     seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, inject: str | None
 ) -> None:
-    """Scheduler and controllers that are killed at their writes, lose responses, and lag behind.
+    """Simulate the scheduler and controllers under kills, lost responses and stale caches.
 
-    Each scenario must create nothing twice, and end in the same state as without faults. The same
-    seed gives the same run, to the byte of its trace.
+    In each scenario, no object may be created twice, and the final state must be the same as
+    without faults. The same seed gives exactly the same run.
     """
     killed: Counter[str] = Counter()
     for number in _seeds(seed, seeds):
@@ -133,6 +177,6 @@ def _schedules(
 def _tell_violation(outcome: Outcome, shown: Outcome) -> None:
     click.echo(f"  violated: {outcome.violation}")
     if shown is not outcome:
-        click.echo(f"  as it is with {len(shown.schedule.events)} events: {shown.violation}")
+        click.echo(f"  reduced to {len(shown.schedule.events)} events: {shown.violation}")
         for event in shown.schedule.events:
             click.echo(f"    {event}")

@@ -1,4 +1,4 @@
-"""`podling status`: which processes run, which replica leads, and what is wrong."""
+"""The command `podling status`."""
 
 import dataclasses
 import json
@@ -7,14 +7,15 @@ from collections.abc import Sequence
 import click
 
 import podling
+from podling.admin.backups import schedule
+from podling.admin.machines import diagnosis
+from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.options import directory
-from podling.launcher import cluster_file, health, strays
-from podling.launcher.backups import schedule
-from podling.launcher.cluster_file import HOLLOW_NODES, Cluster
-from podling.launcher.layout import Layout
-from podling.launcher.machines import diagnosis, roster
-from podling.launcher.machines.diagnosis import MachineState
+from podling.cli.options import directory, output_format
+from podling.cluster import cluster_file, roster
+from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
+from podling.cluster.layout import Layout
+from podling.launcher import health, machine_limits, strays
 from podling.launcher.status import ClusterStatus, observe
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
@@ -22,18 +23,11 @@ OVERDUE = "scheduled backups are overdue; see the log of the first replica's sto
 
 @click.command()
 @directory
-@click.option(
-    "-o",
-    "--output",
-    type=click.Choice(["text", "json"]),
-    default="text",
-    show_default=True,
-    help="Output format.",
-)
+@output_format
 @click.option("--check", is_flag=True, help="Exit with status 1 if something is wrong.")
 @click.pass_obj
 def status(layout: Layout, output: str, check: bool) -> None:
-    """Show the replicas, nodes and machines, and name what is wrong with its remedy."""
+    """Show the replicas, nodes and machines, and any problems with their remedies."""
     strays.check_none(layout)
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
     host = health.observe(layout, cluster)
@@ -55,6 +49,9 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [f"the cluster version is {version}"] if version else []
         well = _resilience(cluster, machines)
     content |= {"version": podling.__version__, "problems": problems}
+    abilities = machine_limits.of_nodes(layout, cluster)
+    content["limits"] = machine_limits.limits(abilities)
+    lines += machine_limits.describe(abilities)
     text = "\n".join([*lines, *health.notes(host), *(problems or [well])])
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:
@@ -104,7 +101,7 @@ def _text(seen: ClusterStatus) -> str:
 
 
 def aligned(rows: Sequence[Sequence[str]]) -> list[str]:
-    """The lines of a table, as kubectl prints one."""
+    """Format rows as the aligned lines of a table, as kubectl does."""
     widths = [max(len(cell) for cell in column) + 3 for column in zip(*rows, strict=True)]
     return [
         "".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()

@@ -1,4 +1,4 @@
-"""`podling store`: one member of the store, alone, with etcd's flags; and commands for its files.
+"""The command `podling store`, which runs one store member alone with etcd's flags.
 
 The flags are checked before anything heavy is imported, so that a mistake is reported at once.
 """
@@ -16,13 +16,14 @@ from click.core import ParameterSource
 
 from podling import __version__
 from podling.cli.lazy_group import LazyGroup
+from podling.cli.sections import OTHER, SectionedCommand, SectionOption
+from podling.cluster.errors import LauncherError
 from podling.controlplane.store.version import VERSION
-from podling.launcher.errors import LauncherError
-from podling.launcher.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
-from podling.launcher.store.store_settings import settings
+from podling.programs.standalone.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
+from podling.programs.standalone.store.store_settings import settings
 
-PROCESS = "podling.launcher.store.store_process"
-CONFIG_FILES = "podling.launcher.store.config_file"
+PROCESS = "podling.programs.standalone.store.store_process"
+CONFIG_FILES = "podling.programs.standalone.store.config_file"
 CONFIG_FILE = "config_file"
 ENVIRONMENT = "ETCD_"
 COMMANDS = {
@@ -32,15 +33,14 @@ COMMANDS = {
 }
 
 
-class FlagOption(click.Option):
-    """An option that knows under which title of the help it stands."""
+class FlagOption(SectionOption):
+    """A flag of etcd, which may have former names and an environment variable."""
 
-    def __init__(self, *names: str, section: str, **rest: Any) -> None:
+    def __init__(self, *names: str, **rest: Any) -> None:
         super().__init__(names, **rest)
-        self.section = section
 
     def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
-        """Without former names."""
+        """Return the help entry without the flag's former names."""
         record = super().get_help_record(ctx)
         if record is None:
             return None
@@ -50,24 +50,12 @@ class FlagOption(click.Option):
         return names, text
 
     def resolve_envvar_value(self, ctx: click.Context) -> str | None:
-        """With a file of flags, the environment does not count (etcd: --config-file)."""
+        """Ignore environment variables if --config-file is given, as etcd does."""
         return None if ctx.params.get(CONFIG_FILE) else super().resolve_envvar_value(ctx)
 
 
-class StoreGroup(LazyGroup):
-    """The flags of a member, by section; and commands."""
-
-    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        sections: dict[str, list[tuple[str, str]]] = {}
-        for parameter in self.get_params(ctx):
-            record = parameter.get_help_record(ctx)
-            if record is not None:
-                section = getattr(parameter, "section", "Other")
-                sections.setdefault(section, []).append(record)
-        for section, records in sections.items():
-            with formatter.section(section):
-                formatter.write_dl(records)
-        self.format_commands(ctx, formatter)
+class StoreGroup(SectionedCommand, LazyGroup):
+    """Runs a store member when it is called without a subcommand."""
 
 
 def _options() -> Iterator[FlagOption]:
@@ -76,7 +64,8 @@ def _options() -> Iterator[FlagOption]:
     yield FlagOption(
         "--config-file",
         section=CONFIGURATION,
-        help="Flags in etcd's YAML form; all others, and ETCD_ variables, are ignored then.",
+        help="Configuration file in etcd's YAML format. All other flags and ETCD_ variables are "
+        "then ignored.",
         metavar="FILE",
         default="",
         envvar=_variable("config-file"),
@@ -84,8 +73,8 @@ def _options() -> Iterator[FlagOption]:
     )
     yield FlagOption(
         "--version",
-        section="Other",
-        help="Tell which release of etcd this is like, and exit.",
+        section=OTHER,
+        help="Show the etcd version that this store is compatible with, and exit.",
         is_flag=True,
         expose_value=False,
         is_eager=True,
@@ -94,7 +83,7 @@ def _options() -> Iterator[FlagOption]:
 
 
 def _tell_version(context: click.Context, _option: click.Parameter, asked: bool) -> None:
-    """In etcd's form, for scripts."""
+    """Print the version in etcd's format, which scripts parse."""
     if asked:
         click.echo(f"etcd Version: {VERSION}\nPodling Version: {__version__}")
         context.exit()
@@ -122,7 +111,7 @@ def _option(each: "Field[Any]") -> FlagOption:
 
 
 def _metavar(each: "Field[Any]") -> str:
-    """What stands for the value in the help."""
+    """Return the placeholder for the flag's value in the help."""
     if isinstance(each.default, bool):
         return "[=BOOL]"
     if isinstance(each.default, int):
@@ -155,7 +144,7 @@ def _run(context: click.Context, /, config_file: str, **values: Any) -> None:
 
 
 def _given(context: click.Context, values: dict[str, Any]) -> set[str]:
-    """The flags that the user wrote; raises UsageError for one in the environment as well."""
+    """Return the flags that the user set. Raises UsageError if one is also in the environment."""
     given = set()
     for name in values:
         source = context.get_parameter_source(name)
@@ -171,7 +160,7 @@ def _given(context: click.Context, values: dict[str, Any]) -> set[str]:
 
 
 def _warn_of_ignored(context: click.Context, config_file: str, values: dict[str, Any]) -> None:
-    """etcd says nothing of it but that it reads the file."""
+    """Warn about the flags and variables that --config-file overrides; etcd stays silent."""
     ignored = [
         f"--{name.replace('_', '-')}"
         for name in values
@@ -204,7 +193,7 @@ store = StoreGroup(
     params=list(_options()),
     callback=_run,
     invoke_without_command=True,
-    help="""Run one member of the store in the foreground: etcd's API, etcd's flags.
+    help="""Run one member of the store, which has the API and the flags of etcd.
 
     Each flag can be given as an environment variable, too: ETCD_NAME for --name.
     """,

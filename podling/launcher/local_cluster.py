@@ -9,42 +9,37 @@ import os
 import random
 import socket
 import subprocess
-from collections.abc import Callable, Iterator, Sequence
-from pathlib import Path
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, BinaryIO
 
 import podling
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
-from podling.compat import old_names
-from podling.controlplane.apiserver.authentication import token_file
-from podling.launcher import (
+from podling.cluster import (
     addresses,
     cluster_file,
     cluster_network,
     cluster_spec,
-    hollow_nodes,
-    outdated,
-    scheduler_config,
-    strays,
-    supervision,
+    membership,
+    reconfiguration,
 )
-from podling.launcher.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import ClusterError
+from podling.cluster.layout import LAUNCHER, Layout
+from podling.cluster.private_files import UNFINISHED, try_lock
+from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
+from podling.compat import old_names
+from podling.launcher import hollow_nodes, outdated, strays, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
-from podling.launcher.cluster_spec import ClusterSpec
-from podling.launcher.errors import ClusterError
 from podling.launcher.forking import (
     fork_client,
     process_lock,
     process_logs,
     warm_server,
 )
-from podling.launcher.layout import LAUNCHER, Layout
-from podling.launcher.machines import membership
 from podling.launcher.pod_stopping import PodStopping
-from podling.launcher.private_files import UNFINISHED, try_lock
 from podling.launcher.startup import Startup
-from podling.launcher.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
@@ -89,8 +84,7 @@ class LocalCluster:
         holder ended in whatever way, the whole cluster is killed and its folder removed.
         """
         deadline = Deadline(timeout, self._say)
-        path = spec.scheduler_config
-        profiles = scheduler_config.read(Path(path), self._say) if path else None
+        changes = reconfiguration.requested(spec, self._say)
         if not self.layout.lock(fork_client.NAME).exists():
             strays.check_none(self.layout)
         if self.layout.cluster_file.exists():
@@ -106,7 +100,7 @@ class LocalCluster:
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
-            cluster = self._reconfigure(cluster, spec, profiles)
+            cluster = self._reconfigure(cluster, changes)
             self._start_fork_server(cluster, listener, tether, deadline)
             self._ensure_credentials(cluster)
             Startup(self.layout, cluster, self._say).run(deadline)
@@ -279,26 +273,11 @@ class LocalCluster:
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 
-    def _reconfigure(self, cluster: Cluster, spec: ClusterSpec, profiles: str | None) -> Cluster:
-        """Apply what is not None, and stop the processes that have to read it again."""
-        replicas = [replica.name for replica in cluster.replicas]
-        nodes = [node.name for node in cluster.nodes]
-        tokens = spec.static_tokens and token_file.hashed(spec.static_tokens)
-        settings: dict[str, tuple[Any, list[str]]] = {
-            "hollow_nodes": (spec.hollow_nodes, [HOLLOW_NODES]),
-            "scheduler_config": (profiles, replicas),
-            "controllers": (spec.controllers, replicas),
-            "static_tokens": (tokens, replicas),
-            "oidc": (spec.oidc, replicas),
-            "registry_mirror": (spec.registry_mirror, nodes),
-            "insecure_registry": (spec.insecure_registry, nodes),
-        }
-        changed = cluster
-        for field, (value, readers) in settings.items():
-            if value not in (None, getattr(cluster, field)):
-                self.stop(readers)
-                changed = dataclasses.replace(changed, **{field: value})
-        if changed is not cluster:
+    def _reconfigure(self, cluster: Cluster, changes: Mapping[str, Any]) -> Cluster:
+        """Save the changed settings, and stop the processes that must read them again."""
+        changed, readers = reconfiguration.plan(cluster, changes)
+        if changed != cluster:
+            self.stop(readers)
             cluster_file.save(changed, self.layout.cluster_file)
         return changed
 

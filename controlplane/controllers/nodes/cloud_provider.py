@@ -1,7 +1,7 @@
 """The cloud provider interface, through which controllers list, create and delete machines.
 
-A provider is handed to the controllers by their caller; `podling.launcher.this_machine` is
-the one of a cluster on one machine.
+A provider is handed to the controllers by their caller.
+`podling.programs.adapters.local_cloud_provider` is the provider of a cluster on one machine.
 """
 
 from collections.abc import Mapping

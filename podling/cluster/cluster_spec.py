@@ -1,0 +1,127 @@
+"""Defines `ClusterSpec`, and turns one into the files of a new cluster."""
+
+import contextlib
+import random
+import socket
+import ssl
+from dataclasses import make_dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from podling.aiokit import ids
+from podling.cluster import addresses, cluster_file, etcd_urls, membership, roster, settings
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.cluster_network import ClusterNetwork, check_pool
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import ETCD_FILES, Layout
+from podling.cluster.private_files import write_private
+from podling.cluster.roster import Machine, Roster
+from podling.compat import old_names
+from podling.kube.objects import own_volumes
+
+
+def _fields() -> list[tuple[str, Any, Any]]:
+    rows = {name: settings.ALL[name] for name in (*old_names.SPEC_ARGUMENTS, *settings.ALL)}
+    return [(name, Any, None if row.restarts else row.default) for name, row in rows.items()]
+
+
+def _check(spec: Any) -> None:
+    for name, row in settings.ALL.items():
+        try:
+            if row.check and (value := getattr(spec, name)) is not None:
+                row.check(value)
+        except ValueError as error:
+            label = name if row.read else f"--{row.flags[0].key}"
+            raise LauncherError(f"{label}: {error}") from None
+
+
+_Fields: Any = make_dataclass(
+    "_Fields", _fields(), namespace={"__post_init__": _check}, frozen=True
+)
+
+
+class ClusterSpec(_Fields):  # type: ignore[misc]
+    """The requested settings of a cluster, with one field for each row in `settings`.
+
+    Settings that can change an existing cluster default to None, which keeps the current value.
+    The others apply only when the cluster is created. A wrong value raises LauncherError.
+    """
+
+
+def etcd_files(layout: Layout) -> dict[str, Path]:
+    """Return where the cluster keeps its copies of the etcd TLS files, by setting."""
+    names = "etcd_cafile", "etcd_certfile", "etcd_keyfile"
+    return {name: layout.pki / file for name, file in zip(names, ETCD_FILES, strict=True)}
+
+
+def design(
+    spec: ClusterSpec, rng: random.Random, network: ClusterNetwork, former: Cluster | None = None
+) -> tuple[Cluster, socket.socket]:
+    """Plan a new cluster, and return it with its bound API listener. Raises LauncherError.
+
+    `former` is the cluster of the backup, if one is being restored.
+    """
+    _validate(spec)
+    chosen = network.choose(spec.network) if former is None else network.prove(former.network)
+    cluster, listener = addresses.design(
+        spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
+    )
+    fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
+    cluster = replace(cluster, **fixed)
+    with contextlib.ExitStack() as undo:
+        undo.enter_context(listener)
+        if spec.advertise:
+            machine = _first_machine(spec, ids.random_uuid(), ids.random_u64())
+            membership.validate(machine)
+            with membership.listening(machine, store=not spec.etcd_servers):
+                cluster = membership.on_machine(cluster, machine, joined=False)
+        undo.pop_all()
+    return cluster, listener
+
+
+def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
+    """Write the files of a planned cluster. `cluster.yaml` comes last, and marks it as existing."""
+    for name, copy in etcd_files(layout).items():
+        if (source := getattr(spec, name)) is not None:
+            write_private(copy, source.read_bytes(), durable=True)
+    if spec.shared_volumes:
+        Path(spec.shared_volumes, own_volumes.SHARED).mkdir(exist_ok=True)
+    if cluster.machine is not None:
+        first = _first_machine(spec, cluster.machine.uid, cluster.replicas[0].member_id)
+        roster.save(Roster(cluster.cluster_id, (first,)), layout)
+    cluster_file.save(cluster, layout.cluster_file)
+
+
+def _first_machine(spec: ClusterSpec, uid: str, member_id: int) -> Machine:
+    name, role = spec.name or membership.default_name(), "both" if spec.nodes else "replica"
+    return Machine(name, spec.advertise, uid, role, member_id)
+
+
+def _validate(spec: ClusterSpec) -> None:
+    check_pool(spec.load_balancer_pool)
+    if spec.advertise and (spec.replicas > 1 or spec.nodes > 1 or spec.max_nodes):
+        raise LauncherError(
+            "with --advertise a machine has one replica, so that it never holds a majority, and "
+            "one node at most: add more with `podling join`"
+        )
+    if spec.name and not spec.advertise:
+        raise LauncherError("--name is only for a cluster of several machines: add --advertise")
+    _validate_etcd(spec)
+
+
+def _validate_etcd(spec: ClusterSpec) -> None:
+    if len({url.secure for url in etcd_urls.parse("etcd-servers", spec.etcd_servers)}) > 1:
+        raise LauncherError("--etcd-servers must all be https, or all http")
+    if bool(spec.etcd_certfile) != bool(spec.etcd_keyfile):
+        raise LauncherError("--etcd-certfile and --etcd-keyfile must be given together")
+    if (spec.etcd_cafile or spec.etcd_certfile) and not spec.etcd_servers.startswith("https:"):
+        raise LauncherError("certificates for etcd need --etcd-servers with https:// URLs")
+    context, flags = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "--etcd-cafile"
+    try:
+        if spec.etcd_cafile:
+            context.load_verify_locations(spec.etcd_cafile)
+        if spec.etcd_certfile:
+            flags = "--etcd-certfile and --etcd-keyfile"
+            context.load_cert_chain(spec.etcd_certfile, spec.etcd_keyfile, password="")
+    except ssl.SSLError as error:
+        raise LauncherError(f"cannot use {flags} ({error.reason or 'not PEM'})") from None

@@ -1,0 +1,291 @@
+"""The paths of a cluster's files, all in one directory, by default `~/.podling`.
+
+cluster.yaml                 the replicas, nodes, addresses, ports and settings
+kubeconfig                   the administrator's, for kubectl and every other client
+machines.json                the other machines, if the cluster has several
+backups/, backups.json       backups, unless they go elsewhere, and their schedule
+images/                      pulled images, as an OCI image layout
+pki/ca.crt, pki/ca.key       the cluster's own certificate authority
+pki/NAME.crt, pki/NAME.key   one certificate for each identity
+pki/sa.key                   signs the tokens of service accounts
+data/NAME/                   a replica's log and snapshots; a node's pods and their state
+data/volumes/DRIVER/         the volumes that claims are bound to
+logs/NAME.log                each process's log; older parts are NAME.log.1 and NAME.log.2
+run/NAME.lock                held by the running process, holds its pid
+run/NAME.version             the version of Podling that the process runs
+run/NAME.ready               holds the pid of a process without a port, once it is ready
+run/NAME.busy                held briefly by a process that writes a shared file
+run/*.sock                   sockets between processes of this machine
+"""
+
+import contextlib
+import os
+import pwd
+import shlex
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from podling.cluster.errors import LauncherError
+from podling.compat import old_names
+
+SOCKET_PATH_MAX = 107
+"""The maximum length of a Unix socket's path in bytes (unix(7): 108 with the final zero)."""
+PROCESS_NAME_MAX = 24
+FOLDERS = ("pki", "data", "logs", "run")
+LAUNCHER = "launcher"
+"""The name of the `busy` lock that a command holds while it starts or stops processes."""
+ADMIN = "admin"
+"""The name of the administrator's certificate and key."""
+OWN_FILES = (
+    "cluster.yaml",
+    "kubeconfig",
+    "run/*.lock",
+    "logs/*.log",
+    "data/*/wal/*",
+    "data/*/shim/*",
+)
+"""Files that only the cluster's own processes write, never its pods."""
+ETCD_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
+"""The copies in `pki` of the TLS files for an external etcd. Each is optional."""
+OPEN_FILES = "/proc/self/fd"
+"""The directory in which Linux lists the open file descriptors of a process."""
+
+
+class DirectoryError(LauncherError):
+    """The directory cannot hold a cluster. The message says why and what to do."""
+
+
+@dataclass(frozen=True, slots=True)
+class Layout:
+    """The paths of the cluster in `root`, which is absolute."""
+
+    root: Path
+
+    @classmethod
+    def at(cls, root: Path) -> "Layout":
+        return cls(Path(os.path.abspath(root.expanduser())))
+
+    @property
+    def cluster_file(self) -> Path:
+        return self.root / "cluster.yaml"
+
+    @property
+    def kubeconfig(self) -> Path:
+        return self.root / "kubeconfig"
+
+    @property
+    def roster(self) -> Path:
+        return self.root / "machines.json"
+
+    @property
+    def service(self) -> Path:
+        """The file with the command that starts the systemd service of `podling install`."""
+        return self.root / "service"
+
+    @property
+    def service_environment(self) -> Path:
+        """The file with those environment variables of the systemd service that hold passwords."""
+        return self.root / "service.env"
+
+    @property
+    def backups(self) -> Path:
+        return self.root / "backups"
+
+    @property
+    def backup_schedule(self) -> Path:
+        return self.root / "backups.json"
+
+    @property
+    def pki(self) -> Path:
+        return self.root / "pki"
+
+    @property
+    def images(self) -> Path:
+        return self.root / "images.yaml"
+
+    def certificate(self, name: str) -> Path:
+        return self.pki / f"{name}.crt"
+
+    def key(self, name: str) -> Path:
+        return self.pki / f"{name}.key"
+
+    def data(self, name: str) -> Path:
+        return self.root / "data" / name
+
+    @property
+    def volumes(self) -> Path:
+        """The directory of PersistentVolume data, which all nodes of this machine share."""
+        return self.data("volumes")
+
+    @property
+    def image_store(self) -> Path:
+        """The directory of pulled images, which all nodes of this machine share."""
+        return self.root / "images"
+
+    def log(self, name: str) -> Path:
+        return self.root / "logs" / f"{name}.log"
+
+    def lock(self, name: str) -> Path:
+        return self.root / "run" / f"{name}.lock"
+
+    def version(self, name: str) -> Path:
+        return self.root / "run" / f"{name}.version"
+
+    def paused(self, name: str) -> Path:
+        """Return the file that records which role a replica had when `podling chaos` paused it."""
+        return self.root / "run" / f"{name}.paused"
+
+    def ready(self, name: str) -> Path:
+        return self.root / "run" / f"{name}.ready"
+
+    def busy(self, name: str) -> Path:
+        """Return the lock file that is held briefly during a write (see `private_files.locked`)."""
+        return self.root / "run" / f"{name}.busy"
+
+    def socket(self, name: str) -> Path:
+        """Return the path of a socket relative to `root`, where every process of the cluster runs.
+
+        The kernel limits the length of a socket's path, and a test's temporary directory may be
+        long.
+        """
+        return Path("run") / f"{name}.sock"
+
+    def shim_state(self, node: str) -> Path:
+        """Return the directory in which the node's shim records its processes."""
+        return self.data(node) / "shim"
+
+    def kubelet_directories(self, node: str = "*") -> list[Path]:
+        """Return the kubelets' directories. Unmount the volumes in them before removing them."""
+        return list(self.root.glob(f"data/{node}/kubelet"))
+
+    @contextlib.contextmanager
+    def reach(self, name: str) -> Iterator[str]:
+        """Yield a path by which a process in another working directory can connect to a socket.
+
+        A path that is too long for a socket is shortened through a descriptor of its directory.
+        """
+        path = self.root / self.socket(name)
+        if len(os.fsencode(path)) <= SOCKET_PATH_MAX:
+            yield str(path)
+            return
+        folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            yield f"{OPEN_FILES}/{folder}/{path.name}"
+        finally:
+            os.close(folder)
+
+    def has_traces(self) -> bool:
+        """Return whether a cluster is or was here, even if it was copied or removed in part."""
+        run, mounts = self.root / "run", self.kubelet_directories("node-*")
+        return run.exists() or self._is_cluster() or bool(mounts)
+
+    def has_data(self) -> bool:
+        """Return whether a replica or a node has data here. Volumes do not count."""
+        return any(each != self.volumes for each in (self.root / "data").iterdir())
+
+    def create(self, *, any_owner: bool = False) -> None:
+        """Make the directories, readable by their owner only; raises DirectoryError."""
+        if self.root.exists() and not self.root.is_dir():
+            raise DirectoryError(f"{self.root} is a file; a cluster needs a directory of its own")
+        try:
+            self._check_no_foreign_files()
+            if not any_owner:
+                self.check_owner()
+            for folder in (self.root, *(self.root / name for name in FOLDERS)):
+                folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+                _check_usable(folder)
+        except OSError as error:
+            raise DirectoryError(f"cannot make {error.filename}: {error.strerror}") from error
+        longest = self.root / self.socket("x" * PROCESS_NAME_MAX)
+        if len(os.fsencode(longest)) > SOCKET_PATH_MAX and not os.path.isdir(OPEN_FILES):
+            raise DirectoryError(
+                f"the path {self.root} is too long for a socket; use another --dir"
+            )
+
+    def check_owner(self) -> None:
+        """Raise DirectoryError if the cluster, or a part of it, belongs to another user.
+
+        Root could run such a cluster, but would leave files that its owner cannot use.
+        """
+        if not self.cluster_file.exists():
+            return
+        files = (path for name in OWN_FILES for path in self.root.glob(name))
+        foreign = next((path for path in files if _owner(path) not in (None, os.geteuid())), None)
+        if foreign is None or _owner(foreign) == self._owner_of_new_files():
+            return
+        owner, me = _user_name(_owner(foreign) or 0), _user_name(os.geteuid())
+        what = "the cluster" if foreign == self.cluster_file else f"{foreign.name} of the cluster"
+        raise DirectoryError(
+            f"{what} in {self.root} belongs to the user {owner}, and you are {me}. Run podling as "
+            f"{owner}, use another --dir, or stop the cluster as {owner} and take it over with: "
+            f"sudo chown -R {me} {shlex.quote(str(self.root))}"
+        )
+
+    def _owner_of_new_files(self) -> int:
+        """Return who owns new files here. Some network file systems give all files the same
+        owner.
+        """
+        try:
+            with tempfile.TemporaryFile(dir=self.root) as file:
+                return os.fstat(file.fileno()).st_uid
+        except OSError:
+            return os.geteuid()
+
+    def _check_no_foreign_files(self) -> None:
+        """Refuse a directory with other files in `data` or `logs`, which `down --purge` would
+        remove.
+        """
+        is_store = (self.image_store / ".fetching").exists()
+        names = FOLDERS if is_store else (*FOLDERS, self.image_store.name)
+        found = (path for name in names for path in self.root.glob(f"{name}/*"))
+        # Another `up` or `down` may be at work, so the file is looked for before and after.
+        with contextlib.suppress(FileNotFoundError):
+            path = next((path for path in found if not self._may_remain(path)), None)
+            if path and not self._is_cluster() and os.path.lexists(path):
+                raise DirectoryError(
+                    f"{self.root} has files that are not a cluster's, such as {path}: "
+                    "use another --dir"
+                )
+
+    def _may_remain(self, path: Path) -> bool:
+        """Return whether the path can be left over from `--keep-volumes`, or from a mounted
+        volume.
+        """
+        is_node = path.match("data/node-*") and path.is_dir()
+        return path == self.volumes or (is_node and os.listdir(path) in ([], ["kubelet"]))
+
+    def _is_cluster(self) -> bool:
+        """Return whether this is a cluster's directory, even one that is half created or half
+        purged.
+        """
+        return (
+            all((self.root / name).is_dir() for name in FOLDERS)
+            or self.busy(LAUNCHER).exists()
+            or (self.cluster_file.exists() and self.certificate("ca").exists())
+        )
+
+
+def _owner(path: Path) -> int | None:
+    try:
+        return path.lstat().st_uid
+    except FileNotFoundError:
+        return None
+
+
+def _user_name(uid: int) -> str:
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return str(uid)
+
+
+def _check_usable(folder: Path) -> None:
+    if not os.access(folder, os.R_OK | os.W_OK | os.X_OK):
+        raise DirectoryError(
+            f"{folder} is not writable by this user: change its owner, or use another --dir"
+        )
+
+
+old_names.restore(__name__)

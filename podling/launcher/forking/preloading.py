@@ -1,0 +1,79 @@
+"""Speeds up the import of commands and programs, which is most of a new cluster's startup time."""
+
+import contextlib
+import dataclasses
+import gc
+import importlib
+import importlib.util
+import marshal
+import os
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from types import CodeType, ModuleType
+from typing import Any
+
+from podling.cluster.private_files import write_private
+
+AUTHORITIES = "SSL_CERT_FILE"
+"""The environment variable that tells OpenSSL where the system's CA bundle is."""
+
+
+def preload(module: str) -> ModuleType:
+    """Import a module, and exclude the imported objects from garbage collection.
+
+    Collections would find no garbage among them, and would copy every page that forked processes
+    share.
+    """
+    if module in sys.modules:
+        return sys.modules[module]
+    cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
+    gc.disable()
+    try:
+        with cached_dataclasses(cache):
+            return importlib.import_module(module)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@contextlib.contextmanager
+def without_system_authorities() -> Iterator[None]:
+    """Keep aiohttp from loading the system's CA bundle on import; cluster connections name their
+    CA.
+    """
+    authorities = os.environ.get(AUTHORITIES)
+    os.environ[AUTHORITIES] = os.devnull
+    try:
+        yield
+    finally:
+        del os.environ[AUTHORITIES]
+        if authorities is not None:
+            os.environ[AUTHORITIES] = authorities
+
+
+@contextlib.contextmanager
+def cached_dataclasses(path: Path) -> Iterator[None]:
+    """Keep the byte-code of generated methods in `path`, as Python keeps that of modules.
+
+    `dataclasses` writes each method as text and hands it to `exec`, at every start. The text is the
+    key, so nothing is ever stale; a Python that works differently only loses the gain.
+    """
+    compiled: dict[str, CodeType] = {}
+    with contextlib.suppress(OSError, EOFError, ValueError, TypeError):
+        compiled.update(marshal.loads(path.read_bytes()))
+    known = len(compiled)
+
+    def execute(source: str, *namespaces: Any) -> None:
+        if source not in compiled:
+            compiled[source] = compile(source, "<string>", "exec")
+        exec(compiled[source], *namespaces)  # noqa: S102
+
+    vars(dataclasses)["exec"] = execute
+    try:
+        yield
+    finally:
+        del vars(dataclasses)["exec"]
+    if len(compiled) > known:
+        with contextlib.suppress(OSError):  # the installation may be read-only
+            write_private(path, marshal.dumps(compiled))
