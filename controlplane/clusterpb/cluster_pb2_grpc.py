@@ -108,15 +108,15 @@ class ObjectsServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Delete(self, request, context):
-        """Returns the object that waits for its finalizers or its grace, or a Status if it is gone.
+        """Returns the object if it waits for finalizers or a grace period, or a Status if it is gone.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Watch(self, request, context):
-        """Ends when its time is up, when the client or the server ends it, or with OUT_OF_RANGE if the
-        history it needs is forgotten: list again.
+        """Ends at its timeout, when the client or the server ends it, or with OUT_OF_RANGE if the
+        history that it needs has been compacted. In that case, list again.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -363,7 +363,7 @@ class Objects(object):
 
 
 class ClusterStub(object):
-    """The cluster itself.
+    """Information about the cluster itself.
     """
 
     def __init__(self, channel):
@@ -380,11 +380,11 @@ class ClusterStub(object):
 
 
 class ClusterServicer(object):
-    """The cluster itself.
+    """Information about the cluster itself.
     """
 
     def Status(self, request, context):
-        """The control-plane replicas and what each is doing, as far as the asked one knows.
+        """The control-plane replicas and their Raft state, as far as the responding one knows.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -407,7 +407,7 @@ def add_ClusterServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class Cluster(object):
-    """The cluster itself.
+    """Information about the cluster itself.
     """
 
     @staticmethod

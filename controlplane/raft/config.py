@@ -47,7 +47,7 @@ class Config:
         if not 0 < self.heartbeat_ticks < self.election_ticks:
             raise ValueError(
                 f"election timeout ({self.election_ticks} ticks) must be above the heartbeat "
-                f"interval ({self.heartbeat_ticks} ticks), and that above zero"
+                f"interval ({self.heartbeat_ticks} ticks), which must be above zero"
             )
         if self.max_inflight_messages < 1:
             raise ValueError("at least one message must be allowed in flight")

@@ -75,7 +75,7 @@ class RaftLog:
         if entries and entries[0].index > snapshot.index + 1:
             raise ValueError(
                 f"the log begins with entry {entries[0].index}, but the newest snapshot ends with "
-                f"{snapshot.index}: what lies between is missing"
+                f"{snapshot.index}: the entries in between are missing"
             )
         if entries and snapshot.index <= entries[-1].index:
             self._base_index, self._base_term = entries[0].index - 1, stored.base_term

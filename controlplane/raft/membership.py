@@ -42,7 +42,7 @@ def change(raft: Raft, base: Configuration, proposed: Configuration) -> int:
     _check_possible(proposed)
     _check_free(raft)
     if raft.configuration != base:
-        raise ProposalRefused(Refusal.CHANGED, "the members have been changed meanwhile")
+        raise ProposalRefused(Refusal.CHANGED, "the membership has changed in the meantime")
     _check_learners(raft, proposed)
     first = _first_step(base, proposed)
     data = configuration_entry.encode(first)
@@ -52,11 +52,11 @@ def change(raft: Raft, base: Configuration, proposed: Configuration) -> int:
 
 def _check_possible(proposed: Configuration) -> None:
     if proposed.outgoing:
-        raise ProposalRefused(Refusal.INVALID, "joint configurations are made by the leader alone")
+        raise ProposalRefused(Refusal.INVALID, "only the leader creates joint configurations")
     if not proposed.voters:
-        raise ProposalRefused(Refusal.INVALID, "no member would vote")
+        raise ProposalRefused(Refusal.INVALID, "there would be no voting member")
     if proposed.voters & proposed.learners:
-        raise ProposalRefused(Refusal.INVALID, "a member is to be both voter and learner")
+        raise ProposalRefused(Refusal.INVALID, "a member cannot be both a voter and a learner")
     if NONE in proposed.members:
         raise ProposalRefused(Refusal.INVALID, f"no member can have the id {NONE}")
 

@@ -44,7 +44,7 @@ def check_takes(raft: Raft, size: int) -> None:
     if raft.transfer_target != NONE:
         raise ProposalRefused(Refusal.NOT_NOW, "leadership is being transferred")
     if raft.uncommitted and raft.uncommitted.size + size > raft.config.max_uncommitted_bytes:
-        raise ProposalRefused(Refusal.NOT_NOW, "too much is waiting to be committed")
+        raise ProposalRefused(Refusal.NOT_NOW, "too many entries are waiting to be committed")
 
 
 def handle_propose_request(raft: Raft, request: ProposeRequest) -> None:

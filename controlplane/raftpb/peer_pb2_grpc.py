@@ -65,36 +65,36 @@ class PeerServicer(object):
     """Missing associated documentation comment in .proto file."""
 
     def Messages(self, request_iterator, context):
-        """Messages, in order, many at a time. The answer stream stays empty.
+        """Sends Raft messages in order, in batches. The response stream stays empty.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Snapshot(self, request_iterator, context):
-        """A snapshot file, in pieces. Answered when it is safe on the receiver's disk.
+        """Sends a snapshot file in chunks. Returns once it is safely on the receiver's disk.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def SnapshotOffset(self, request, context):
-        """How much of a snapshot file the receiver has kept of a stream that broke.
+        """Returns how many bytes of a snapshot file the receiver has kept from a broken stream.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Members(self, request, context):
-        """Who the members are, for one that is to join; it needs no metadata.
+        """Returns the membership to a member that is joining. This call needs no metadata.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Ask(self, request, context):
-        """What one state machine wants to know of another; the form is theirs. FAILED_PRECONDITION if
-        that one cannot say. Who does not know the method has no answer either.
+        """Queries the peer's state machine, in a format that the state machines define. Fails with
+        FAILED_PRECONDITION if it cannot answer. An older peer without this method cannot either.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -145,7 +145,7 @@ class Driver:
             return
         # An expected error is logged without a traceback: its text says what to do.
         actionable = isinstance(error, (EntriesLost, ReplicaError))
-        log.critical("%s ends: %s", self._name, error, exc_info=None if actionable else error)
+        log.critical("%s has failed: %s", self._name, error, exc_info=None if actionable else error)
         self.stop(ReplicaStopped(f"{self._name} has failed: {error}"))
         self._callbacks.failed(self._name, error)
 
@@ -179,7 +179,7 @@ class Driver:
         if not self.stalled:
             return node.tick()
         if node.role is Role.LEADER and node.configuration.voters - {node.raft.id}:
-            log.error("%s leads no more, because it cannot write", self._name)
+            log.error("%s is stepping down because it cannot write to its disk", self._name)
             node.step_down()
             return True
         return node.role is Role.LEADER and node.tick()
@@ -191,7 +191,7 @@ class Driver:
                 "%s: the disk has not finished a write for %.1f s", self._name, self._stall_after
             )
         elif self.stalled and not stalled:
-            log.warning("%s: the disk writes again", self._name)
+            log.warning("%s: the disk is writing again", self._name)
         self.stalled = stalled
 
     def received(self, messages: Sequence[Message]) -> None:
@@ -309,10 +309,12 @@ class Driver:
                 self._transport.send_snapshot(message, file)
 
     def _install(self, snapshot: SnapshotMeta) -> None:
-        log.info("%s takes over the snapshot at entry %d", self._name, snapshot.index)
+        log.info("%s is installing the snapshot at entry %d", self._name, snapshot.index)
         self._state_machine.take(self._received.loaded(snapshot))
         self.applied_term = snapshot.term
-        self._proposals.outcome_unknown("a snapshot has replaced the log; it may be in it")
+        self._proposals.outcome_unknown(
+            "a snapshot has replaced the log; the proposal may be part of it"
+        )
         self.growth.restored(self._snapshots.size(snapshot))
         self._membership_applied(snapshot.configuration)
         self._changes.restored(snapshot.configuration)

@@ -145,8 +145,8 @@ class MembershipChanges:
         ]
         if old:
             raise OldMembers(
-                f"{', '.join(old)}: an older program runs there, which does not know changes of "
-                "membership; upgrade it first"
+                f"{', '.join(old)}: runs an older release without membership changes; upgrade it "
+                "first"
             )
 
     def _connected(self) -> frozenset[int]:
@@ -158,4 +158,4 @@ def _raise_if_final(refusal: Refusal) -> None:
     if refusal is Refusal.LEARNER_BEHIND:
         raise LearnerNotReady("the learner has not caught up with the leader yet; try again later")
     if refusal is Refusal.INVALID:
-        raise MembershipRefused("there would be no member left that votes")
+        raise MembershipRefused("no voting member would be left")

@@ -94,8 +94,9 @@ class PeerEvents:
         self._running.changes.report_removed(self._config.member_id)
         self._running.driver.fail(
             MemberRemoved(
-                f"this member was removed from the cluster, says {self._running.name_of(peer)}: it "
-                "cannot come back; to run one here again, add a new member and give it an empty "
+                "this member was removed from the cluster, according to "
+                f"{self._running.name_of(peer)}, and cannot come back; to run one here again, add "
+                "a new member and give it an empty "
                 "data directory"
             )
         )

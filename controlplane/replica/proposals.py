@@ -213,7 +213,7 @@ class Proposals:
             del self._forwarded[next(iter(self._forwarded))]
         for proposal in [each for each in self._submitted.values() if each.deadline <= now]:
             del self._submitted[proposal.sequence]
-            self._fail(proposal, ProposalTimeout("no answer in time; it may be written yet"))
+            self._fail(proposal, ProposalTimeout("timed out; the proposal may still be written"))
         expired = [each for each in self._queue if each.deadline <= now]
         for proposal in expired:
             self._queue.remove(proposal)

@@ -90,7 +90,7 @@ class Reads:
 
     def expire(self, now: float) -> None:
         """Fail the reads whose deadline has passed."""
-        late = NoLeader("no leader confirmed itself in time")
+        late = NoLeader("no leader confirmed its leadership in time")
         self._queue = _without_expired(self._queue, now, late)
         self._sent = _without_expired(self._sent, now, late)
         self._under_way = self._under_way and bool(self._sent)

@@ -227,7 +227,7 @@ class Replica:
         `timeout` seconds, and ValueError if `to` is not a voter.
         """
         if to is not None and to not in self._roster.membership.voters:
-            raise ValueError(f"{to:x} is not a member that votes")
+            raise ValueError(f"{to:x} is not a voting member")
         loop = asyncio.get_running_loop()
         deadline = self._deadline(timeout)
         before = await self.leader_known(timeout)
@@ -336,7 +336,7 @@ class Replica:
 
     def _check_votes(self) -> None:
         if self._roster.learner:
-            raise NotForLearners(f"{self.name} is a learner: ask a member that votes")
+            raise NotForLearners(f"{self.name} is a learner: ask a voting member")
 
     def _check_not_removed(self) -> None:
         if self._roster.removed:
@@ -353,7 +353,7 @@ class Replica:
         if running is not None and self._roster.removed:
             running.fail_after(
                 self._config.election_timeout,
-                MemberRemoved(f"{self.name} was removed from the cluster, for good"),
+                MemberRemoved(f"{self.name} was permanently removed from the cluster"),
             )
 
     def _leader_changed(self) -> None:

@@ -143,7 +143,9 @@ class VolumeBinder:
         name, namespace = meta.name(claim), meta.namespace(claim)
         patched = await self._client.patch(kinds.PERSISTENT_VOLUME_CLAIM, name, patch, namespace)
         if meta.uid(patched) != meta.uid(claim):
-            raise VolumesNotBoundError(f'persistentvolumeclaim "{name}" was replaced in the meantime')
+            raise VolumesNotBoundError(
+                f'persistentvolumeclaim "{name}" was replaced in the meantime'
+            )
         return patched
 
     def _is_bound(self, claim: Object, chosen: Object | None, node: NodeFacts) -> bool:

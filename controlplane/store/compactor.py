@@ -58,5 +58,5 @@ class Compactor:
         except errors.StoreError as error:
             log.warning("history was not compacted to revision %d: %s", revision, error)
             return False
-        log.info("history up to revision %d is forgotten", revision)
+        log.info("compacted history up to revision %d", revision)
         return True

@@ -122,9 +122,9 @@ class Housekeeping:
         try:
             root = self._machine.auth.root()
             await self._proposer.propose(rq.ClusterVersionRequest(version), root)
-            log.info("the cluster went over from commands of version %d to %d", before, version)
+            log.info("upgraded the cluster's command version from %d to %d", before, version)
         except errors.StoreError as error:
-            log.info("the cluster stays at commands of version %d for now: %s", before, error)
+            log.info("the cluster stays at command version %d for now: %s", before, error)
 
     async def _revoke_expired(self) -> None:
         expired = self._machine.leases.expired(self._machine.now(), EXPIRY_BATCH)

@@ -33,7 +33,7 @@ class StoreMetrics(Collector):
         """The call counters, to be passed to the listeners, which update them."""
         self._synced = Histogram(
             "etcd_disk_wal_fsync_duration_seconds",
-            "How long writing to the log took until it was durable.",
+            "Duration of durable writes to the log.",
             buckets=_SYNC_SECONDS,
             registry=registry,
         )
@@ -60,7 +60,9 @@ class StoreMetrics(Collector):
         for name, text, value in _gauges(status):
             yield GaugeMetricFamily(name, text, value)
         learner = self._store.members.is_learner
-        yield GaugeMetricFamily("etcd_server_is_learner", "Whether it has no vote yet.", learner)
+        yield GaugeMetricFamily(
+            "etcd_server_is_learner", "Whether this member is a learner.", learner
+        )
         for name, text, value in _counters(status):
             yield CounterMetricFamily(name, text, value)
 
@@ -69,7 +71,7 @@ def _versions() -> Iterable[Metric]:
     """Yield the version gauges, whose value is 1 and whose label holds the version."""
     for whose, version in (("server", VERSION), ("cluster", VERSION.rpartition(".")[0])):
         label = f"{whose}_version"
-        gauge = GaugeMetricFamily(f"etcd_{label}", "Which release of etcd it is.", labels=[label])
+        gauge = GaugeMetricFamily(f"etcd_{label}", "The etcd version served.", labels=[label])
         gauge.add_metric([version], 1)
         yield gauge
 
@@ -77,9 +79,13 @@ def _versions() -> Iterable[Metric]:
 def _calls(calls: ClientCalls) -> Iterable[Metric]:
     """Yield the call counters, named as in grpc-ecosystem/go-grpc-prometheus, which etcd uses."""
     labels = ["grpc_method", "grpc_service", "grpc_type"]
-    started = CounterMetricFamily("grpc_server_started", "Calls that came in.", labels=labels)
+    started = CounterMetricFamily(
+        "grpc_server_started", "Number of gRPC calls started.", labels=labels
+    )
     handled = CounterMetricFamily(
-        "grpc_server_handled", "Calls that ended, by how.", labels=["grpc_code", *labels]
+        "grpc_server_handled",
+        "Number of gRPC calls completed, by status code.",
+        labels=["grpc_code", *labels],
     )
     for each in calls.methods.values():
         values = [each.method, each.service, each.kind]
@@ -90,7 +96,7 @@ def _calls(calls: ClientCalls) -> Iterable[Metric]:
     yield handled
     for way, count in (("received", calls.received_bytes), ("sent", calls.sent_bytes)):
         name = f"etcd_network_client_grpc_{way}_bytes"
-        yield CounterMetricFamily(name, f"Bytes of messages {way}, of clients.", count)
+        yield CounterMetricFamily(name, f"Bytes of client gRPC messages {way}.", count)
 
 
 def _go_name(status: str) -> str:
@@ -112,7 +118,11 @@ def _gauges(status: StoreStatus) -> list[tuple[str, str, float]]:
             replica.commit_index,
         ),
         ("etcd_server_proposals_applied_total", "Last log entry applied.", replica.applied_index),
-        ("etcd_server_proposals_pending", "Waiting for their result.", replica.pending_proposals),
+        (
+            "etcd_server_proposals_pending",
+            "Proposals waiting for their result.",
+            replica.pending_proposals,
+        ),
         ("etcd_server_quota_backend_bytes", "Size at which writes are refused.", status.quota),
         (
             "etcd_mvcc_db_total_size_in_bytes",
@@ -120,11 +130,19 @@ def _gauges(status: StoreStatus) -> list[tuple[str, str, float]]:
             status.size,
         ),
         # Nothing is kept that is not in use: what etcd's alerts call fragmentation is none here.
-        ("etcd_mvcc_db_total_size_in_use_in_bytes", "The same.", status.size),
+        (
+            "etcd_mvcc_db_total_size_in_use_in_bytes",
+            "Estimated size in use, equal to the total.",
+            status.size,
+        ),
         ("etcd_debugging_mvcc_current_revision", "Newest revision.", status.revision),
-        ("etcd_debugging_mvcc_compact_revision", "Oldest that is kept.", status.compact_revision),
+        (
+            "etcd_debugging_mvcc_compact_revision",
+            "Oldest readable revision.",
+            status.compact_revision,
+        ),
         ("etcd_debugging_mvcc_watcher_total", "Watches that are open.", status.watchers),
-        ("podling_cluster_version", "Version of commands proposed.", status.cluster_version),
+        ("podling_cluster_version", "The cluster's command version.", status.cluster_version),
         ("podling_raft_term", "Term of this member.", replica.term),
         ("podling_raft_connected_peers", "Peers connected both ways.", len(replica.connected)),
     ]
@@ -135,7 +153,7 @@ def _counters(status: StoreStatus) -> list[tuple[str, str, float]]:
     return [
         (
             "etcd_server_leader_changes_seen_total",
-            "How often another leader became known.",
+            "Number of leader changes seen.",
             replica.leader_changes,
         ),
         (

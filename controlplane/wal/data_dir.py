@@ -74,7 +74,7 @@ class DataDir:
                 disk.make_directory(directory)
         except OSError as error:
             raise DataDirectoryError(
-                f"data directory {path} cannot be made: {error.strerror or error}"
+                f"data directory {path} cannot be created: {error.strerror or error}"
             ) from error
         try:
             lock = disk.lock(path / _LOCK)
@@ -84,7 +84,7 @@ class DataDir:
                 "member a directory of its own"
             ) from error
         if checksums.SLOW:
-            log.warning("google-crc32c lacks its compiled part here: writing is slow")
+            log.warning("google-crc32c has no C extension on this machine, so writes are slow")
         data_dir = cls(disk, path, identity, lock, segment_bytes)
         try:
             data_dir._check_identity()
@@ -113,8 +113,8 @@ class DataDir:
         snapshot, path, damaged = self._newest_snapshot(first.snapshot)
         if not log_reader.continues(contents.entries, snapshot):
             log.warning(
-                "%s: the log is void: the snapshot at entry %d was taken over, and the process "
-                "ended before it could say so", self.log_path, snapshot.index,
+                "%s: discarding the log: the snapshot at entry %d was installed, and the "
+                "process ended before it could reset the log", self.log_path, snapshot.index,
             )  # fmt: skip
             log_reader.void(contents, snapshot)
         log_reader.enter_term(contents, snapshot)
@@ -204,10 +204,10 @@ class DataDir:
         if found != self.identity:
             raise DataDirectoryError(
                 f"data directory {self.path} belongs to {found}, but this is {self.identity}; give "
-                "it the directory that is its own"
+                "this member its own directory"
             )
         if version < FORMAT:
-            log.info("%s goes from format %d to %d", self.path, version, FORMAT)
+            log.info("upgrading %s from format %d to %d", self.path, version, FORMAT)
             write_identity(self.disk, self.path, self.identity)
 
 

@@ -84,7 +84,7 @@ def decode_snapshot(data: bytes, start: int = 0) -> SnapshotMeta:
             )
         configuration = configuration_entry.decode(data[start + _SNAPSHOT.size :])
     except (struct.error, configuration_entry.UnknownConfiguration) as error:
-        raise UnknownFormat(f"not the name of a snapshot: {error}") from error
+        raise UnknownFormat(f"not valid snapshot metadata: {error}") from error
     return SnapshotMeta(index, term, configuration)
 
 

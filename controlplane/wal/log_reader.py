@@ -71,13 +71,15 @@ def _read_segment(disk: Disk, contents: LogContents, segment: Segment) -> None:
     except records.Corrupt as corrupt:
         raise Damaged(segment.path, corrupt.offset, corrupt.reason, LOG_REMEDY) from corrupt
     if contents.end == 0:
-        raise Damaged(segment.path, 0, "the segment does not begin with its record", LOG_REMEDY)
+        raise Damaged(
+            segment.path, 0, "the segment does not begin with its header record", LOG_REMEDY
+        )
 
 
 def _take(contents: LogContents, segment: Segment, record: Record) -> None:
     """Apply one record of the log to `contents`."""
     if (record.kind == RecordKind.SEGMENT) != (record.offset == 0):
-        raise records.Corrupt(record.offset, f"a record of kind {record.kind} cannot stand here")
+        raise records.Corrupt(record.offset, f"a record of kind {record.kind} is not allowed here")
     try:
         if record.kind == RecordKind.SEGMENT:
             _take_segment(contents, segment, record)
@@ -99,7 +101,9 @@ def _take_segment(contents: LogContents, segment: Segment, record: Record) -> No
             0, f"the segment belongs to {head.identity}, not to {contents.identity}"
         )
     if head.sequence != segment.sequence:
-        raise records.Corrupt(0, f"the file is called {segment.sequence}, but is {head.sequence}")
+        raise records.Corrupt(
+            0, f"the file is named as segment {segment.sequence}, but holds segment {head.sequence}"
+        )
     contents.hard_state = head.hard_state
 
 

@@ -150,7 +150,7 @@ class LogWriter:
     def _unless_failed(self, work: Job) -> Job:
         def job() -> None:
             if self._failure is not None:
-                raise LogFailed(f"the log is not written to since {self._failure}")
+                raise LogFailed(f"the log refuses writes after an earlier failure: {self._failure}")
             try:
                 work()
             except BaseException as error:

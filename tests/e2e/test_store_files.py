@@ -63,7 +63,7 @@ def keys(cluster: StoreCluster, at: StoreMember) -> list[str]:
 def test_a_saved_state_begins_a_new_cluster(one: StoreCluster, tmp_path: Path) -> None:
     fill(one)
     (member,) = one.members
-    eventually(lambda: "commands of version" in member.said(), 60, lambda: "its own last entry")
+    eventually(lambda: "command version" in member.said(), 60, lambda: "its own last entry")
     saved, by_etcdctl = tmp_path / "saved.db", tmp_path / "etcdctl.db"
     podling("snapshot", "save", saved, "--endpoints", member.client_url)
     one.etcdctl("snapshot", "save", str(by_etcdctl), at=member)

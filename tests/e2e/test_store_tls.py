@@ -105,7 +105,7 @@ def test_a_client_is_the_user_that_its_certificate_names(tmp_path: Path, pki: Pk
         cluster.client_flags = pki.client_flags("root")
         cluster.start()
         member = cluster.members[0]
-        wait_for(lambda: "commands of version" in member.said(), 60, lambda: "users to be possible")
+        wait_for(lambda: "command version" in member.said(), 60, lambda: "users to be possible")
         cluster.etcdctl("user", "add", "root", "--no-password")
         cluster.etcdctl("user", "grant-role", "root", "root")
         cluster.etcdctl("user", "add", "alice", "--no-password")

@@ -93,7 +93,7 @@ class Membership:
         if member_id in self.removed:
             raise MemberRemoved(f"member {member_id:x} was removed; its id cannot be used again")
         if member_id in self.members:
-            raise MemberExists(f"member {member_id:x} is there already")
+            raise MemberExists(f"member {member_id:x} already exists")
         self._check_urls(member_id, member.peer_urls)
         if member.learner and len(self.learners) >= MAX_LEARNERS:
             raise TooManyLearners(

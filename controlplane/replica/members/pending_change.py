@@ -124,7 +124,7 @@ class PendingChange:
 
     def _give_up(self, change: Change, error: ReplicaError) -> None:
         if change.term:
-            error = ProposalTimeout("no answer in time; the members may be changed yet")
+            error = ProposalTimeout("timed out; the membership may still be changed")
         self._settle(change, error)
 
     def _settle(self, change: Change, outcome: Refusal | ReplicaError | None) -> None:

@@ -21,14 +21,13 @@ def check_add(membership: Membership, added: Member, me: int, connected: frozens
     alone = len(voters) == 1 and started == 1
     if not added.learner and not alone and started < majority(len(voters) + 1):
         raise NotEnoughStarted(
-            f"{started} of {len(voters)} voting members have been started: with one more, which is "
-            "not started either, they could not agree on anything. Start those first"
+            f"{started} of {len(voters)} voting members have been started: adding one that is not "
+            "started would leave no quorum. Start the others first"
         )
     away = membership.voters - connected - {me}
     if away:
         raise UnhealthyCluster(
-            f"{_names(membership, away)} not connected: start or remove what is away before a "
-            "member is added"
+            f"{_names(membership, away)} not connected: start or remove them before adding a member"
         )
 
 
@@ -41,7 +40,7 @@ def check_remove(membership: Membership, removed: int, me: int, connected: froze
     if started < majority(len(left)):
         raise NotEnoughStarted(
             f"without member {removed:x} there would be {len(left)} voting members, {started} of "
-            "them started: they could not agree on anything"
+            "them started, which is no quorum"
         )
     active = membership.voters & (connected | {me})
     if removed in active and len(active) - 1 < majority(len(left)):

@@ -177,7 +177,7 @@ class GrpcTransport:
         """
         way = self._links.get(peer)
         if way is None:
-            raise QueryFailed("there is no way to it")
+            raise QueryFailed("there is no link to that member")
         return await way.link.query(request, timeout, reach)
 
     async def _stream_snapshot(self, message: InstallSnapshot, file: SnapshotFile) -> None:

@@ -122,7 +122,9 @@ class PeerLink:
         """Stream a snapshot file over separate calls, and return whether the peer received it."""
         try:
             if self.version < wire.READS_SNAPSHOTS:
-                raise SnapshotNotSent("it runs an older program, which cannot read it; upgrade it")
+                raise SnapshotNotSent(
+                    "it runs an older release, which cannot read the snapshot; upgrade it"
+                )
             await SnapshotSender(self._channel, self._caller_check, message, file).send()
         except SnapshotNotSent as error:
             index = message.snapshot.index
@@ -221,7 +223,7 @@ class PeerLink:
         """Log each reason for failing to connect once, not at every attempt."""
         if reason not in self._warned and len(self._warned) < MAX_WARNINGS:
             self._warned.add(reason)
-            log.warning("no way to %s at %s: %s", self._name, self._address, reason)
+            log.warning("cannot reach %s at %s: %s", self._name, self._address, reason)
 
     async def _pause(self) -> None:
         self._reconnect.clear()

@@ -220,7 +220,7 @@ class CallerCheck:
             names = _names(auth)
             if names not in [[each.name] for each in self.members.values()]:
                 raise CallRefused(
-                    f"the caller's certificate is for {_shown(names)}, who is no member"
+                    f"the caller's certificate is for {_shown(names)}, which is not a member"
                 )
         else:
             self._check_allowed(auth)

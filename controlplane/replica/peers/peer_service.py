@@ -181,7 +181,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
                 messages, unknown = wire.decode_batch(batch)
                 for each in {str(each) for each in unknown} - logged:
                     logged.add(each)
-                    log.error("a message of member %x is passed over: %s", peer, each)
+                    log.error("skipping a message from member %x: %s", peer, each)
                 self._received([each for each in messages if each.sender == peer])
         except wire.UnknownMessage as error:
             return error
@@ -211,7 +211,7 @@ async def _refuse(context: Any, error: CallRefused) -> NoReturn:
 def _install_snapshot(encoded: pb.Message, peer: int) -> InstallSnapshot:
     message = wire.decode(encoded)
     if not isinstance(message, InstallSnapshot) or message.sender != peer:
-        raise wire.UnknownMessage("a snapshot must be named first")
+        raise wire.UnknownMessage("a snapshot stream must begin with its metadata")
     return message
 
 

@@ -39,5 +39,6 @@ class Refusals:
         if logged is None or not logged.suppressed:
             return f"call from {peer} refused: {reason}"
         return (
-            f"call from {peer} refused, as {logged.suppressed} before since the last time: {reason}"
+            f"call from {peer} refused ({logged.suppressed} similar refusals were not "
+            f"logged): {reason}"
         )

@@ -74,7 +74,7 @@ class ReceivedSnapshots:
         stream = self._stream
         partial = await self._begin(snapshot, offset, size)
         if offset:
-            log.info("the snapshot at entry %d goes on at byte %d", snapshot.index, offset)
+            log.info("resuming the snapshot at entry %d from byte %d", snapshot.index, offset)
         try:
             async for data in chunks:
                 self._check_newest(stream)
@@ -122,7 +122,7 @@ class ReceivedSnapshots:
         if offset:
             if partial is not None and await self._kept_of(partial, snapshot, size) == offset:
                 return partial
-            raise SnapshotRefused(f"nothing that ends at byte {offset} is here to go on with")
+            raise SnapshotRefused(f"there is no partial file to resume at byte {offset}")
         if partial is not None:
             await self._run(partial.part.abandon)
         directory = self._data_dir.snapshots_path
@@ -150,7 +150,7 @@ class ReceivedSnapshots:
 
     def _check_newest(self, stream: int) -> None:
         if stream != self._stream:
-            raise SnapshotRefused("it is sent on another stream now")
+            raise SnapshotRefused("a newer stream has superseded this one")
 
     async def _run(self, job: Callable[[], T]) -> T:
         return await run_job(self._worker, job, self._loop)

@@ -24,7 +24,7 @@ class BadMessage(StoreError):
     """The request bytes cannot be decoded. The status code is the one that gRPC itself uses."""
 
     status = "INTERNAL"
-    text = "the bytes that were sent are no message of this method's type"
+    text = "the request is not a valid message of this method's type"
 
 
 class Method(NamedTuple):

@@ -68,8 +68,8 @@ class Publication:
             return False
         wanted = ",".join(sorted(self._peer_urls))
         log.warning(
-            "the other members look for %s at %s, and not at %s, which its flags say; what the "
-            "flags say counts at a first start only: etcdctl member update %x --peer-urls=%s",
+            "the other members look for %s at %s, not at %s as its flags say; flags apply only to "
+            "a first start, so run: etcdctl member update %x --peer-urls=%s",
             self._member_name, ",".join(me.peer_urls), wanted, members.own_id, wanted,
         )  # fmt: skip
         return True

@@ -36,7 +36,7 @@ def _clear(path: Path) -> None:
     except FileNotFoundError:
         return
     if not stat.S_ISSOCK(mode):
-        raise OSError(errno.EEXIST, "there is a file that is no socket")
+        raise OSError(errno.EEXIST, "the path exists and is not a socket")
     if _is_served(path):
         raise OSError(errno.EADDRINUSE, "another process listens there")
     path.unlink()

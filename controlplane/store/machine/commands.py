@@ -311,10 +311,10 @@ def _read_upgrade(data: bytes, at: int) -> tuple[ClusterVersionRequest, int]:
 def _read_on_behalf(data: bytes, at: int) -> tuple[OnBehalf, int]:
     who, at = later_commands.decode_identity(data, at + 1)
     if data[at] == ON_BEHALF:
-        raise CommandError("on behalf of two users")
+        raise CommandError("a command names two users")
     command, at = _read(data, at)
     if isinstance(command, RangeRequest):
-        raise CommandError("a range is no command")
+        raise CommandError("a range request is not a replicated command")
     return OnBehalf(who, command), at
 
 

@@ -212,7 +212,7 @@ def _read_sections(source: "_Source", readers: dict[int, Callable[[], None]]) ->
             if count != checksum:
                 raise SnapshotError("snapshot is damaged: its checksum does not match")
             if not source.at_end():
-                raise SnapshotError("snapshot is damaged: there are bytes behind its end")
+                raise SnapshotError("snapshot is damaged: there are bytes after its end")
             return
         reader = readers.get(tag)
         if reader is None:

@@ -230,7 +230,7 @@ class StoreStateMachine:
     def _check_version(self, cluster_version: int) -> None:
         if cluster_version > self.command_version:
             raise CommandError(
-                f"the cluster has gone over to commands of version {cluster_version}, but this "
+                f"the cluster was upgraded to command version {cluster_version}, but this "
                 f"program knows version {self.command_version}: upgrade this member"
             )
 

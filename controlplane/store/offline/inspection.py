@@ -22,13 +22,15 @@ from podling.controlplane.wal.errors import LOG_REMEDY, SNAPSHOT_REMEDY, DataDir
 from podling.controlplane.wal.part_file import PART_SUFFIX
 from podling.controlplane.wal.segments import Identity
 
-_PART_REMEDY = "Nothing: it is being written, or was; the next start removes it"
-_PASSED_OVER_REMEDY = "Nothing: a start has passed it over for an older one. Remove it if you like"
+_PART_REMEDY = "Nothing: it is an unfinished file, which the next start removes"
+_PASSED_OVER_REMEDY = (
+    "Nothing: the member has used an older snapshot instead. Remove it if you like"
+)
 _NO_LOG_REMEDY = (
     "Nothing, if no member has run on the directory yet; otherwise restore it from a copy of this "
     "member's own"
 )
-_OLDER_REMEDY = "Nothing: a start takes the older snapshot and the log behind it"
+_OLDER_REMEDY = "Nothing: the member starts from the older snapshot and the log after it"
 
 
 @dataclass(slots=True)
@@ -145,8 +147,8 @@ def _check_complete(found: Inspection) -> None:
         problem = Problem(found.path / "wal", None, "there is no log", remedy, harmless=not missed)
         found.problems.append(problem)
     if found.is_void:
-        what = f"it does not go on from the snapshot at entry {begun}, which was taken over later"
-        remedy = "Nothing: the next start begins it again behind that snapshot"
+        what = f"it does not continue from the snapshot at entry {begun}, which was installed later"
+        remedy = "Nothing: the next start resets the log after that snapshot"
         found.problems.append(Problem(found.path / "wal", None, what, remedy, harmless=True))
         return
     what = ""

@@ -135,7 +135,7 @@ class _Walk:
                 if start is None:
                     break
         if self._at.records == 0:
-            self._problem(0, "the segment does not begin with its record")
+            self._problem(0, "the segment does not begin with its header record")
 
     def _take(self, record: Record) -> None:
         at = self._at
@@ -143,7 +143,7 @@ class _Walk:
         at.formats.add(record.version)
         at.end, self._checksum = record.end, record.checksum
         if (record.kind == RecordKind.SEGMENT) != (record.offset == 0):
-            self._problem(record.offset, f"a record of kind {record.kind} cannot stand here")
+            self._problem(record.offset, f"a record of kind {record.kind} is not allowed here")
         try:
             if record.kind == RecordKind.SEGMENT:
                 self._take_head(record)
@@ -167,7 +167,9 @@ class _Walk:
         self._report.identity = self._report.identity or head.identity
         if head.sequence != self._at.segment.sequence:
             called = self._at.segment.sequence
-            self._problem(0, f"the file is called {called}, but is {head.sequence}")
+            self._problem(
+                0, f"the file is named as segment {called}, but holds segment {head.sequence}"
+            )
 
     def _take_entries(self, offset: int, added: Sequence[Entry]) -> None:
         if not added:

@@ -51,7 +51,7 @@ class SnapshotWriter(PartFile):
         mismatch.
         """
         if not self.size:
-            raise OfflineError("there is nothing in it")
+            raise OfflineError("the snapshot is empty")
         self.sync()
         hash_state(self._disk, self.path)
         self.name()

@@ -91,7 +91,7 @@ async def test_a_leader_whose_disk_hangs_makes_way_and_nothing_is_lost(
                 group.describe,
             )
             await group.replicas[2].propose(b"after")
-            assert "leads no more, because it cannot write" in caplog.text
+            assert "is stepping down because it cannot write" in caplog.text
             # Nor does it come back, or trouble the others, however long it hangs.
             await asyncio.sleep(0.6)
             assert group.replicas[1].status().role == "follower"
@@ -101,7 +101,7 @@ async def test_a_leader_whose_disk_hangs_makes_way_and_nothing_is_lost(
 
         assert await group.equal() == [b"before", b"during", b"after"]
         await group.replicas[1].transfer_leadership(1)
-        assert "the disk writes again" in caplog.text
+        assert "the disk is writing again" in caplog.text
 
 
 async def test_a_follower_whose_disk_hangs_is_not_elected(

@@ -259,7 +259,7 @@ async def test_leadership_can_be_given_to_any_member(tmp_path: Path) -> None:
             assert await group.replicas[1].transfer_leadership(target) == target
             assert await group.leader_id() == target
         assert await group.replicas[1].transfer_leadership() != 3
-        with pytest.raises(ValueError, match="9 is not a member"):
+        with pytest.raises(ValueError, match="9 is not a voting member"):
             await group.replicas[1].transfer_leadership(9)
 
 

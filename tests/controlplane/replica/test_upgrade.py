@@ -95,7 +95,7 @@ async def test_members_are_not_changed_before_all_know_how(upgrading: Upgrading)
     await upgrading.upgrade(2)
     await upgrading.upgrade(3)
     await until(lambda: spoken(group, 2).get(1) == OLD, "connected")
-    with pytest.raises(OldMembers, match="replica-1: an older program runs there"):
+    with pytest.raises(OldMembers, match="replica-1: runs an older release"):
         await group.replicas[2].add_member(4, Member("", (group.url(4),)))
     await upgrading.upgrade(1)
     await until(lambda: len(spoken(group, 2)) == 2, "connected again")
@@ -117,7 +117,10 @@ async def test_who_cannot_read_a_snapshot_gets_it_when_it_is_upgraded(
         await group.replicas[1].propose(b"%d" % count)
     await group.compacted(15)
     await group.start(3)
-    words = "not sent to replica-3: it runs an older program, which cannot read it; upgrade it"
+    words = (
+        "not sent to replica-3: it runs an older release, which cannot read the snapshot; "
+        "upgrade it"
+    )
     await until(lambda: words in caplog.text, "it is said")
     await upgrading.upgrade(3)
 

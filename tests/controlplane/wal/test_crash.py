@@ -278,7 +278,7 @@ def test_a_writer_that_failed_writes_no_more() -> None:
         writer.reset(HardState(1), 9),
         writer.remove_before(9),
     ):
-        with pytest.raises(OSError, match=r"not written to since .* Input/output error"):
+        with pytest.raises(OSError, match=r"after an earlier failure: .* Input/output error"):
             job()
 
     assert disk.steps == steps

@@ -72,7 +72,7 @@ def test_a_second_process_is_kept_out(data_dir: DataDir) -> None:
 
 def test_a_directory_that_cannot_be_made_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(DataDirectoryError, match=r"directory .*/data cannot be made: Not a dir"):
+    with pytest.raises(DataDirectoryError, match=r"directory .*/data cannot be created: Not a dir"):
         DataDir.open(DISK, tmp_path / "file" / "data", ME)
 
 

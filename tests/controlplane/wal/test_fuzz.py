@@ -148,7 +148,7 @@ def test_a_bit_that_flips_anywhere_is_noticed() -> None:
 def test_a_log_that_is_cut_anywhere_ends_there_and_says_so() -> None:
     for size in range(len(LOG)):
         if size < RECORD_ENDS[0]:
-            with pytest.raises(Damaged, match="does not begin with its record"):
+            with pytest.raises(Damaged, match="does not begin with its header record"):
                 read(LOG[:size])
             continue
         found = read(LOG[:size])

@@ -29,7 +29,7 @@ def parse(token: str) -> tuple[str, int]:
     """Split a token into (secret, index). Raises ValueError if it is malformed."""
     secret, dot, index = token.partition(".")
     if not dot or not index.isascii() or not index.isdigit():
-        raise ValueError("not the form of a token")
+        raise ValueError("malformed token")
     return secret, int(index)
 
 

@@ -154,7 +154,12 @@ async def test_a_claim_whose_volume_was_taken_away_is_lost(world: World) -> None
 async def test_what_cannot_be_provisioned_is_said(world: World) -> None:
     shared = {"storageClassName": "podling-shared"}
     for name, spec, reason, text in (
-        ("block", {"volumeMode": "Block", **shared}, "ProvisioningFailed", "does not support block volumes"),
+        (
+            "block",
+            {"volumeMode": "Block", **shared},
+            "ProvisioningFailed",
+            "does not support block volumes",
+        ),
         ("picky", {"selector": {}, **shared}, "ProvisioningFailed", "Selector is not supported"),
         ("none", {"storageClassName": "none"}, "ProvisioningFailed", '"none" not found'),
         ("bare", {"storageClassName": ""}, "FailedBinding", "no storage class is set"),

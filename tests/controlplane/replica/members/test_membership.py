@@ -124,7 +124,7 @@ def test_addresses_are_those_of_the_urls() -> None:
 def test_what_cannot_be_is_refused() -> None:
     gone = THREE.with_removed(3)
     learner = THREE.with_added(4, Member("", ("http://4",), learner=True))
-    with pytest.raises(MemberExists, match="member 2 is there already"):
+    with pytest.raises(MemberExists, match="member 2 already exists"):
         THREE.with_added(2, Member("", ("http://9",)))
     with pytest.raises(MemberRemoved, match="its id cannot be used again"):
         gone.with_added(3, Member("", ("http://9",)))

@@ -87,7 +87,7 @@ def test_who_asks_for_the_members_must_be_one_by_name() -> None:
     caller_check(1, BY_NAME).check_non_member({"x509_common_name": [b"two"]})
     caller_check(1, BY_HOST).check_non_member({"x509_common_name": [b"anybody"]})
     caller_check(1, None).check_non_member({})
-    with pytest.raises(CallRefused, match="for kubelet, who is no member"):
+    with pytest.raises(CallRefused, match="for kubelet, which is not a member"):
         caller_check(1, BY_NAME).check_non_member({"x509_common_name": [b"kubelet"]})
 
 

@@ -62,7 +62,7 @@ async def test_a_message_of_an_unknown_kind_is_said_once_and_ends_nothing(
     await stream.arrives()
 
     assert stream.received.messages == [HEARTBEAT]
-    assert caplog.text.count("a message of member 1 is passed over") == 1
+    assert caplog.text.count("skipping a message from member 1") == 1
 
 
 async def test_an_entry_that_cannot_be_read_is_not_taken(

@@ -11,7 +11,8 @@ def test_the_first_is_logged_at_once_and_more_of_them_once_in_an_interval() -> N
         assert refusals.line(f"ipv4:10.0.0.1:{5000 + second}", "another cluster", second) is None
     later = refusals.line("ipv4:10.0.0.1:6000", "another cluster", INTERVAL)
     assert later == (
-        "call from ipv4:10.0.0.1:6000 refused, as 59 before since the last time: another cluster"
+        "call from ipv4:10.0.0.1:6000 refused (59 similar refusals were not logged): another "
+        "cluster"
     )
     assert refusals.line("ipv4:10.0.0.1:6000", "another cluster", INTERVAL + 1) is None
 

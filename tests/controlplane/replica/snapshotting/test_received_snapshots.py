@@ -90,7 +90,7 @@ async def test_nothing_is_kept_of_another_file(
         await received.receive(snapshot, 0, size, stream(FILE[:8000], breaks=True))
 
     assert await received.kept(SNAPSHOT, len(FILE)) == 0
-    with pytest.raises(SnapshotRefused, match="nothing that ends at byte 8000"):
+    with pytest.raises(SnapshotRefused, match="no partial file to resume at byte 8000"):
         await received.receive(SNAPSHOT, 8000, len(FILE), stream(FILE[8000:]))
     await received.receive(SNAPSHOT, 0, len(FILE), stream(FILE))
     assert state(data_dir) == STATE
@@ -130,7 +130,7 @@ async def test_a_new_stream_takes_over_from_one_that_hangs(
         goes_on.set()
         await received.receive(SNAPSHOT, kept, len(FILE), stream(FILE[kept:]))
 
-        assert await outcome == "it is sent on another stream now"
+        assert await outcome == "a newer stream has superseded this one"
     assert state(data_dir) == STATE
 
 

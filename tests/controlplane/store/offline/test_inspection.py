@@ -172,7 +172,7 @@ HARMS: dict[Callable[[Path], None], tuple[bool, str]] = {
     torn: (True, "the last record is incomplete"),
     damaged_in_the_middle: (False, "the checksum does not match"),
     segment_missing: (False, "segment 2 before it is missing"),
-    segment_empty: (False, "the segment does not begin with its record"),
+    segment_empty: (False, "the segment does not begin with its header record"),
     newest_snapshot_damaged: (True, "the checksum does not match"),
     all_snapshots_gone: (False, "but the log begins with"),
     log_gone: (False, "there is no log"),

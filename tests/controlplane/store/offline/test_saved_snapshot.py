@@ -54,7 +54,7 @@ def test_a_stream_that_is_not_whole_leaves_nothing(tmp_path: Path) -> None:
 
 def test_an_empty_stream_leaves_nothing(tmp_path: Path) -> None:
     writer = SnapshotWriter(DISK, tmp_path / "saved")
-    with pytest.raises(OfflineError, match="nothing in it"):
+    with pytest.raises(OfflineError, match="is empty"):
         writer.finish()
     writer.abandon()
 
