@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
-"""Requests of every kind to the API server, beside the real Kubernetes API machinery.
+"""Benchmark each kind of API request against the real Kubernetes API machinery.
 
     benchmarks/api.py [--rounds 5] [--replicas 1] [--objects 5000] [--writes 1500] [--alone]
 
-Objects are of 1 KB: ConfigMaps and a custom resource of ours, the same custom resource of theirs,
-which is k8s.io/apiextensions-apiserver on a real etcd (one member, fsync on). TLS and authorisation
-are on for all. They take turns in every round; medians are printed, and ratios of the same round.
-Lists are read from the servers' caches (resourceVersion=0), as informers do: on etcd 3.4 theirs
-reads all others from etcd.
-Building their server takes a quarter of an hour the first time. Without Go or etcd, with --alone
-and with more than one replica, ours alone is measured.
+The objects are 1 KB: ConfigMaps and a custom resource on Podling, and the same custom resource on
+k8s.io/apiextensions-apiserver with a real etcd (one member, fsync on). TLS and authorization are on
+everywhere. The targets take turns in every round. The output shows medians, and ratios within a
+round. Lists are served from the servers' caches (resourceVersion=0), as for informers, because on
+etcd 3.4 the upstream server reads all other lists from etcd.
+
+The first build of the upstream server takes a quarter of an hour. Only Podling is measured if Go or
+etcd is missing, with --alone, or with more than one replica.
 """
 
 import argparse
@@ -37,7 +38,7 @@ EVENTS = 40
 LISTS = 10
 REST_SECONDS = 5
 TICK = 0.01
-"""Seconds of processor time that Linux counts by."""
+"""The resolution of Linux's CPU time accounting, in seconds."""
 WATCHING = f"{WATCHERS} watchers, {EVENTS} events"
 GOALS = {
     "create": (2.5, 0.35),
@@ -47,9 +48,11 @@ GOALS = {
     "list by a label that none has": (2, 0.5),
     WATCHING: (2, 0.5),
 }
-"""Rate and processor time of our ConfigMaps, as ratios of their custom resource's."""
+"""Goals for the rate and CPU time of Podling's ConfigMaps, relative to upstream's custom
+resource.
+"""
 CUSTOM_MAX = 1.3
-"""Processor time of our custom resources, as a ratio of our ConfigMaps'."""
+"""Goal for the CPU time of Podling's custom resources, relative to its ConfigMaps."""
 GROUP, VERSION = "benchmarks.podling.dev", "v1"
 TEXT = {"type": "object", "additionalProperties": {"type": "string"}}
 DEFINITION = {
@@ -75,16 +78,16 @@ DATA = {f"key-{number}": "x" * 80 for number in range(10)}
 
 @dataclass(frozen=True)
 class Target:
-    """One kind at one server, or at several replicas of one."""
+    """A benchmark target: one resource on one API server, or on several replicas of it."""
 
     name: str
     endpoints: Sequence[Endpoint]
     pids: Sequence[int]
     api: str
-    """Path of the kind's version."""
+    """The API path of the resource's group version."""
     resource: str
     at_rest: float = 0.0
-    """Seconds of processor time that the servers take each second while no one asks."""
+    """The CPU seconds per second that the servers use while idle."""
 
     def objects(self, namespace: str) -> str:
         return f"{self.api}/namespaces/{namespace}/{self.resource}"
@@ -113,12 +116,12 @@ class Target:
 
 @dataclass(frozen=True)
 class Result:
-    """Of one kind of request in one round."""
+    """The measurement of one kind of request in one round."""
 
     rate: float
-    """Per second."""
+    """Requests per second."""
     cpu: float
-    """Seconds of the servers' processor time for each, beyond what they take at rest."""
+    """The servers' CPU seconds per request, minus their idle usage."""
 
 
 #: Target, kind of request -> a result for each round.
@@ -134,7 +137,9 @@ async def timed(target: Target, count: int, work: Awaitable[None]) -> Result:
 
 
 async def measure(target: Target, number: int, writes: int, only: str) -> dict[str, Result]:
-    """One round at one target. The objects are created in any case."""
+    """Run one round against one target. The objects are created even if `only` skips that
+    request.
+    """
     names = [f"round-{number}-{each}" for each in range(writes)]
     path = target.objects("measured")
     connections = await http_load.connect(target.endpoints, CLIENTS)
@@ -162,7 +167,7 @@ async def measure(target: Target, number: int, writes: int, only: str) -> dict[s
 
 
 async def _watched(target: Target, connections: Sequence[http_load.Connection]) -> Result:
-    """Changes of a few objects, to the moment at which every watcher has all of them."""
+    """Measure the time from changing a few objects until every watcher has received all changes."""
     watches = await http_load.watch(
         target.endpoints, WATCHERS, f"{target.objects('watched')}?watch=true", EVENTS
     )
@@ -185,7 +190,7 @@ async def _watched(target: Target, connections: Sequence[http_load.Connection]) 
 
 
 async def prepare(target: Target, objects: int) -> None:
-    """Create what is listed and what is watched."""
+    """Create the objects that the list and watch measurements use."""
     connections = await http_load.connect(target.endpoints, CLIENTS)
     wanted = [target.create("listed", f"listed-{each}") for each in range(objects)]
     wanted += [target.create("watched", f"watched-{each}") for each in range(EVENTS)]
@@ -195,7 +200,7 @@ async def prepare(target: Target, objects: int) -> None:
 
 
 async def define(target: Target, *, with_namespaces: bool) -> None:
-    """The custom resource, and the namespaces where the server has any."""
+    """Create the CRD and, if the server supports namespaces, the benchmark's namespaces."""
     (connection,) = await http_load.connect(target.endpoints[:1], 1)
     path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
     await connection.send(Request("POST", path, orjson.dumps(DEFINITION)))
@@ -210,7 +215,7 @@ async def define(target: Target, *, with_namespaces: bool) -> None:
 
 
 def ours(cluster: TestCluster) -> tuple[Target, Target]:
-    """ConfigMaps and the custom resource."""
+    """Return Podling's two targets: ConfigMaps and the custom resource."""
     launcher = cluster.launcher
     context = client_context(launcher.layout, ADMIN)
     replicas = launcher.load().replicas
@@ -233,7 +238,7 @@ def theirs(cluster: TestCluster) -> Iterator[Target]:
 def ratio(
     results: Results, what: str, one: str, other: str, value: Callable[[Result], float]
 ) -> float:
-    """The median of the rounds' ratios."""
+    """Return the median over all rounds of the ratio between the targets `one` and `other`."""
     pairs = zip(results[one][what], results[other][what], strict=True)
     return statistics.median(value(a) / value(b) for a, b in pairs)
 
@@ -257,7 +262,7 @@ def show(results: Results) -> None:
 
 
 async def rested(target: Target) -> Target:
-    """The same, with what it costs at rest."""
+    """Return a copy of `target` with its idle CPU usage measured."""
     cpu = target.cpu()
     await asyncio.sleep(REST_SECONDS)
     return replace(target, at_rest=(target.cpu() - cpu) / REST_SECONDS)

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""What one authorisation costs, with the default roles and hundreds of bindings.
+"""Benchmark one authorization decision with the default roles and hundreds of bindings.
 
     benchmarks/authorizing.py [--bindings 500] [--runs 9]
 
-Processor time for each decision of the whole chain (node authoriser, then RBAC). Half of the
-bindings are for the cluster, half for namespaces; each has a subject of its own.
+Measures the CPU time per decision of the whole chain (node authorizer, then RBAC). Half of the
+bindings are cluster-wide and half are namespaced. Each has its own subject.
 """
 
 import argparse

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""How quickly one API server takes many watchers that all come at once, and what each costs it.
+"""Benchmark how fast one API server accepts a burst of watchers, and what each one costs it.
 
     benchmarks/connections.py [--watchers 2000] [--gone 1000] [--runs 3] [--curve X25519]
 
-Each watcher has a connection of its own, with a client certificate. `--gone` is how many clients
-came before them, found the server busy (it is stopped meanwhile), and gave up.
-The clients' half of the handshakes takes as much of this machine as the server's.
-Much depends on the curve that the machine's OpenSSL configuration prefers: P-384 costs either side
-2.5 ms more than X25519, which is OpenSSL's own default.
+Each watcher has its own connection with a client certificate. `--gone` is the number of earlier
+clients that found the server busy (it is stopped meanwhile) and gave up.
+
+The clients' side of the TLS handshakes uses as much CPU as the server's. Much depends on the curve
+that the machine's OpenSSL configuration prefers: P-384 costs each side 2.5 ms more than X25519,
+which is OpenSSL's own default.
 """
 
 import argparse
@@ -32,7 +33,7 @@ WATCH = "/api/v1/configmaps?watch=true&resourceVersion=0"
 
 @dataclass(frozen=True)
 class Server:
-    """One replica."""
+    """The API server replica under test."""
 
     host: str
     port: int
@@ -44,7 +45,7 @@ class Server:
 
 
 async def leave(server: Server) -> None:
-    """Send a greeting, and go."""
+    """Send a TLS ClientHello and disconnect."""
     hello = ssl.MemoryBIO()
     greeting = server.context.wrap_bio(ssl.MemoryBIO(), hello, server_hostname=server.host)
     with contextlib.suppress(ssl.SSLWantReadError):
@@ -55,7 +56,7 @@ async def leave(server: Server) -> None:
 
 
 async def watch(server: Server) -> asyncio.StreamWriter:
-    """Open a watch; returns when its answer has begun."""
+    """Open a watch and return once its response has begun."""
     reader, writer = await asyncio.open_connection(server.host, server.port, ssl=server.context)
     writer.write(f"GET {WATCH} HTTP/1.1\r\nHost: {server.host}\r\n\r\n".encode())
     status = await reader.readline()
@@ -64,7 +65,7 @@ async def watch(server: Server) -> asyncio.StreamWriter:
 
 
 async def measure(server: Server, watchers: int, gone: int) -> tuple[float, float, float]:
-    """Seconds for all, milliseconds of the server's processor and kilobytes for each."""
+    """Return the total seconds, and the server's CPU milliseconds and kilobytes per watcher."""
     _, before = memory(server.pid)
     os.kill(server.pid, signal.SIGSTOP)
     try:

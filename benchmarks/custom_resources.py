@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""CPU of what a custom resource goes through before it is stored, in microseconds.
+"""Benchmark the CPU time, in microseconds, of processing a custom resource before it is stored.
 
     benchmarks/custom_resources.py [--objects 2000] [--rounds 5]
 
-An object of about 2 KB and 120 values; and its definition's schema, compiled once for each version.
+Measures an object of about 2 KB with 120 values, and the compilation of its CRD's schema, which
+happens once per version.
 """
 
 import argparse
@@ -58,7 +59,7 @@ def example() -> dict[str, Any]:
 
 
 def least(rounds: int, calls: int, call: Callable[[int], object]) -> float:
-    """Microseconds of this thread's CPU for one call, in the best round."""
+    """Return this thread's CPU microseconds per call, in the fastest round."""
     found = []
     for _ in range(rounds):
         started = time.thread_time()

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""CPU of a put from the bytes of the request to those of the response, without any gRPC library.
+"""Benchmark the CPU time of a put, from request bytes to response bytes, without a gRPC library.
 
     benchmarks/etcd_handlers.py [--puts 20000] [--clients 64] [--value-bytes 256] [--rounds 5]
 
-One member, its log really synced: decoding, handler, store, Raft, log and encoding are all in it.
+Runs one member whose log is really synced. The time includes decoding, the handler, the store,
+Raft, the log and encoding.
 """
 
 import argparse
@@ -26,7 +27,7 @@ from podling.controlplane.store.store import Store
 
 
 async def cpu_per_put(store: Store, *, puts: int, clients: int, value_bytes: int) -> float:
-    """Microseconds of this process's CPU, threads included, per put."""
+    """Return this process's CPU microseconds per put, including all its threads."""
     writer = ResponseWriter(CLUSTER, 1, lambda: store.members.term)
     put = etcd_api.methods(store, writer, leader_timeout=3.0)["/etcdserverpb.KV/Put"]
     value = bytes(value_bytes)

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""From the leader's end to the next acknowledged write, as clients of the Kubernetes API see it.
+"""Benchmark the time from a leader failure to the next acknowledged Kubernetes API write.
 
     benchmarks/failover.py [--runs 10] [--mode kill|pause|both] [--timeout 0.5]
 
-Three writers patch a ConfigMap each, one write after the other, each beginning at another replica
-and able to use all. What counts is the first write that was begun after the leader was hit and
-acknowledged, with all errors, time-outs and repetitions that came before it. Every acknowledged
-write must be there at the end.
+Three writers each patch a ConfigMap sequentially. Each starts at a different replica and can use
+all of them. The time runs until the first write that began after the failure is acknowledged, and
+includes all errors, timeouts and retries before it. Every acknowledged write must still exist at
+the end.
 """
 
 import argparse
@@ -34,16 +34,16 @@ from podling.launcher import status
 from podling.testing.cluster import TestCluster
 
 ELECTIONS = 1.45
-"""The goal, in election time-outs."""
+"""The goal for the failover time, in election timeouts."""
 NAMESPACE = "default"
 MODES = {"kill": signal.SIGKILL, "pause": signal.SIGSTOP}
 PAUSE = 0.01
-"""Seconds between two writes of a writer, and between two attempts at one."""
+"""Seconds between a writer's writes, and between retries of one write."""
 PATIENCE = 30.0
 
 
 class Writer:
-    """Writes 1, 2, 3 ... into a ConfigMap of its own."""
+    """A client that writes 1, 2, 3 ... into its own ConfigMap."""
 
     def __init__(self, client: Client, name: str) -> None:
         self._client = client
@@ -71,7 +71,9 @@ class Writer:
             await asyncio.sleep(PAUSE)
 
     async def resumed(self, hit: float) -> float:
-        """Seconds from `hit` (monotonic, now) to the first write begun after it."""
+        """Return the seconds from `hit` (monotonic time, now) until a write begun after it
+        succeeds.
+        """
         self._hit, self._resumed = hit, asyncio.get_running_loop().create_future()
         async with asyncio.timeout(PATIENCE):
             return await self._resumed
@@ -81,21 +83,21 @@ class Writer:
             self._resumed.set_result(time.monotonic() - self._hit)
 
     async def check(self) -> None:
-        """Whatever was acknowledged is there, or what came after it."""
+        """Check that the ConfigMap holds the last acknowledged value or a later one."""
         config_map = await self._client.get(kinds.CONFIG_MAP, self.name, NAMESPACE)
         if (found := int(config_map["data"]["n"])) < self._acknowledged:
             raise SystemExit(f"LOST: {self.name} has {found}, not {self._acknowledged}")
 
 
 def settled(seen: status.ClusterStatus) -> bool:
-    """All three replicas are of one term, and one of them leads."""
+    """Return whether all three replicas are in the same term and exactly one is the leader."""
     roles = sorted(replica.role for replica in seen.replicas)
     terms = {replica.term for replica in seen.replicas}
     return roles == ["follower", "follower", "leader"] and len(terms) == 1
 
 
 async def settle(cluster: TestCluster) -> str:
-    """Wait until there is one leader whom all follow; returns its name."""
+    """Wait until all replicas follow one leader, and return its name."""
     async with asyncio.timeout(PATIENCE):
         while not settled(seen := await asyncio.to_thread(status.observe, cluster.launcher.layout)):
             await asyncio.sleep(0.1)
@@ -106,7 +108,7 @@ async def settle(cluster: TestCluster) -> str:
 async def hit_leader(
     cluster: TestCluster, writers: list[Writer], number: signal.Signals, rng: random.Random
 ) -> list[float]:
-    """Seconds until each writer writes on; afterwards all replicas run again."""
+    """Kill or pause the leader and return each writer's outage in seconds. Restores the replica."""
     leader = await settle(cluster)
     pid = cluster.launcher.pid(leader)
     assert pid is not None

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""How long a single request keeps the API server's event loop from everybody else.
+"""Benchmark how long a single expensive request blocks the API server's event loop.
 
     benchmarks/hostile_requests.py [--rounds 3] [--only TEXT]
 
-The server is called in process, on a store in memory. `held` is the longest time that the loop's
-thread worked without letting others have a turn, in processor time, so that neighbours on the
-machine do not count; `gap` is the longest time between two turns by the clock.
+The server is called in process, with in-memory storage. `held` is the longest CPU time that the
+loop's thread ran without yielding, so other load on the machine does not affect it. `gap` is the
+longest wall-clock time between two turns of the loop.
 """
 
 import argparse
@@ -45,7 +45,7 @@ TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 @dataclass(frozen=True)
 class Case:
-    """One request; `clients` send it at once."""
+    """One benchmark request, which `clients` clients send concurrently."""
 
     name: str
     method: str
@@ -55,9 +55,9 @@ class Case:
     accept: str = "application/json"
     clients: int = 1
     then: str = ""
-    """What is read right after it."""
+    """A URL to read right after the request."""
     linger: float = 0.0
-    """Seconds for which the work that it causes in the background is watched, too."""
+    """Seconds for which to keep measuring the background work that the request causes."""
 
 
 def config_map(data: dict[str, str], name: str = "wide") -> bytes:
@@ -78,7 +78,7 @@ def json_patch(operations: list[dict[str, Any]]) -> Callable[[], bytes]:
 
 
 def definition() -> bytes:
-    """Of a custom resource, with another default each time."""
+    """Return a CRD, with a different default value on each call."""
     spec = {"type": "string", "default": str(time.monotonic_ns())}
     schema = {"type": "object", "properties": {"spec": spec, "data": {"type": "object"}}}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -96,7 +96,9 @@ def definition() -> bytes:
 
 
 def large_definition() -> bytes:
-    """With 110,000 values: as dense as Argo CD's, and nearly as large as the store takes."""
+    """Return a CRD with 110,000 values: as dense as Argo CD's, and close to the store's size
+    limit.
+    """
     name = f"large{time.monotonic_ns()}"
     large = orjson.loads(definition().replace(b"ote", name.encode()))
     part = {"type": "object", "properties": {f"key{n}": {"type": "string"} for n in range(100)}}
@@ -151,7 +153,7 @@ CASES = (
 
 
 class Turns:
-    """Takes every turn of the loop that it can get, and notes how long it waited for it."""
+    """A probe that runs on every turn of the event loop and records how long it had to wait."""
 
     def __init__(self) -> None:
         self.held = self.gap = 0.0

@@ -1,6 +1,6 @@
-"""A client of API servers that costs so little that the servers are what is measured.
+"""A minimal HTTP load generator, cheap enough that the API servers dominate the measurement.
 
-Each connection has one request at a time under way. Answers are counted, not parsed.
+Each connection has one request in flight at a time. Responses are counted, not parsed.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ ANSWER_SECONDS = 60.0
 
 @dataclass(frozen=True)
 class Endpoint:
-    """Where one API server listens, and what is shown to it."""
+    """The address of one API server, and the TLS context with the client's credentials."""
 
     host: str
     port: int
@@ -26,7 +26,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class Request:
-    """One request, ready to be sent but for the host."""
+    """One HTTP request, complete except for its Host header."""
 
     method: str
     path: str
@@ -41,7 +41,7 @@ class Request:
 
 
 class Connection(asyncio.Protocol):
-    """Answers of any length, whole or in chunks."""
+    """An HTTP/1.1 client connection that reads responses of any length, chunked or not."""
 
     def __init__(self, host: str) -> None:
         self._host = host
@@ -49,7 +49,7 @@ class Connection(asyncio.Protocol):
         self._answer: asyncio.Future[int] | None = None
         self._head = b""
         self._left: int | None = None
-        """Bytes of the body that are missing; None: it comes in chunks."""
+        """The number of body bytes still missing, or None if the body is chunked."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -59,7 +59,9 @@ class Connection(asyncio.Protocol):
             self._answer.set_exception(exc or ConnectionError("the server closed the connection"))
 
     async def send(self, request: Request) -> None:
-        """Returns when the whole answer is there. Raises ValueError if it is no success."""
+        """Send a request and wait for the whole response. Raises ValueError unless the status is
+        2xx.
+        """
         self._answer = asyncio.get_running_loop().create_future()
         self._head = b""
         self._transport.write(request.encode(self._host))
@@ -96,13 +98,13 @@ class Watch(asyncio.Protocol):
     """Counts the events of one watch."""
 
     def __init__(self, request: bytes, state: int) -> None:
-        """`state` is the count of events that it begins with, which `seen` waits for first."""
+        """`state` is the number of initial events, which `seen` waits for first."""
         self._request = request
         self._wanted = state
         self._last = b""
         self._transport = asyncio.Transport()
         self.seen = asyncio.get_running_loop().create_future()
-        """Done when as many events as `expect` was given have come."""
+        """A future that is done once the number of events passed to `expect` has arrived."""
 
     def expect(self, events: int) -> None:
         self._wanted = events
@@ -123,7 +125,7 @@ class Watch(asyncio.Protocol):
 
 
 async def connect(endpoints: Sequence[Endpoint], count: int) -> list[Connection]:
-    """Connections, evenly to all endpoints."""
+    """Open `count` connections, spread evenly over the endpoints."""
     loop = asyncio.get_running_loop()
     found = []
     for endpoint in itertools.islice(itertools.cycle(endpoints), count):
@@ -135,7 +137,9 @@ async def connect(endpoints: Sequence[Endpoint], count: int) -> list[Connection]
 
 
 async def watch(endpoints: Sequence[Endpoint], count: int, path: str, state: int) -> list[Watch]:
-    """Watches, evenly at all endpoints; returns when each has shown its `state` first objects."""
+    """Open `count` watches, spread evenly over the endpoints, and wait for their `state` initial
+    events.
+    """
     loop = asyncio.get_running_loop()
     found = []
     for endpoint in itertools.islice(itertools.cycle(endpoints), count):
@@ -149,7 +153,7 @@ async def watch(endpoints: Sequence[Endpoint], count: int, path: str, state: int
 
 
 async def send_all(connections: Sequence[Connection], requests: Iterable[Request]) -> None:
-    """Every connection takes the next request as soon as it has its answer."""
+    """Send all requests. Each connection takes the next one as soon as it has its response."""
     waiting = iter(requests)
 
     async def work(connection: Connection) -> None:

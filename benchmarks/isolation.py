@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""How late heartbeats are beside a busy API server: in a thread of its process, or in another.
+"""Benchmark how a busy API server delays heartbeats in its own process and in a separate one.
 
     benchmarks/isolation.py [--seconds 3] [--rounds 3]
 
-A loop that is due every 20 ms, with a few small reads and writes each time as Raft has, runs in
-a thread of a busy process and in a process of its own, in turns. Busy is pure Python, which gives
-up the interpreter's lock every 5 ms, or calls into C of some 100 ms, which do not.
+A loop fires every 20 ms and does a few small reads and writes, as Raft does. It runs alternately in
+a thread of a busy process and in its own process. The busy work is either pure Python, which
+releases the GIL every 5 ms, or C calls of about 100 ms, which do not release it.
 """
 
 import argparse
@@ -27,7 +27,7 @@ DOCUMENT = orjson.dumps([{"number": n, "texts": [str(n)] * 5} for n in range(25_
 
 
 async def beat(seconds: float) -> list[float]:
-    """Milliseconds by which each heartbeat came late."""
+    """Run the heartbeat loop and return how late each heartbeat was, in milliseconds."""
     loop = asyncio.get_running_loop()
     reading, writing = os.pipe()
     late = []

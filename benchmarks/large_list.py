@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Peak memory of a replica while 100,000 pods are listed page by page.
+"""Benchmark the peak memory of a replica while 100,000 pods are listed page by page.
 
     benchmarks/large_list.py [--pods 100000]
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Processor time of keeping `managedFields`, which every write of every object pays.
+"""Benchmark the CPU time of tracking `managedFields`, which every write of every object pays.
 
     benchmarks/managed_fields.py [--rounds 200] [--calls 25]
 
-The pod is as large as a Deployment's pods are, with the entries that its life brings: created by a
-controller, bound by the scheduler, its status written by a kubelet.
+The pod is as large as a typical Deployment's pod and has the usual entries: a controller created
+it, the scheduler bound it, and a kubelet wrote its status.
 """
 
 import argparse
@@ -32,7 +32,7 @@ NOW, LATER = "2026-01-01T00:00:00Z", "2026-01-01T00:00:01Z"
 
 
 def pod() -> dict[str, Any]:
-    """As a ReplicaSet makes it, defaults included."""
+    """Return a pod as a ReplicaSet creates it, including defaults."""
     mount = {"name": "token", "mountPath": "/var/run/secrets/token", "readOnly": True}
     container = {
         "name": "web",
@@ -73,7 +73,7 @@ def pod() -> dict[str, Any]:
 
 
 def with_status(obj: dict[str, Any], ready: bool, at: str) -> dict[str, Any]:
-    """What a kubelet writes: the object as it was read, with another status."""
+    """Return a copy of the pod with a new status, as a kubelet would write it."""
     obj = orjson.loads(orjson.dumps(obj))
     state = {"running": {"startedAt": NOW}} if ready else {"waiting": {"reason": "Starting"}}
     obj["status"] = {

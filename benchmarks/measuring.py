@@ -1,4 +1,4 @@
-"""What the benchmarks of whole clusters share: a cluster, and figures held against goals."""
+"""Shared helpers of the whole-cluster benchmarks: a test cluster, and reports against goals."""
 
 import contextlib
 import os
@@ -18,12 +18,12 @@ from podling.testing.clusters import Clusters
 
 TICKS = os.sysconf("SC_CLK_TCK")
 IDLE = 0.3
-"""Cores that a cluster uses at most when it has nothing to do."""
+"""A cluster counts as idle when it uses fewer CPU cores than this."""
 
 
 @dataclass(frozen=True)
 class Goal:
-    """At most this much; of a rate, at least."""
+    """A performance goal: an upper limit or, for a rate, a lower limit."""
 
     limit: float
     unit: str
@@ -31,7 +31,7 @@ class Goal:
 
 @contextlib.contextmanager
 def fresh_cluster(replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator[TestCluster]:
-    """A cluster that ends with this process, whichever way that ends."""
+    """Yield a new cluster that stops when this process ends, however it ends."""
     clusters = Clusters()
     try:
         with clusters.fresh(replicas, nodes, **options) as cluster:
@@ -42,7 +42,7 @@ def fresh_cluster(replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator
 
 @contextlib.asynccontextmanager
 async def patient_client(cluster: TestCluster) -> AsyncIterator[Client]:
-    """One that stays with an API server that the benchmark makes slow."""
+    """Yield a client with long timeouts, which does not fail over from a slow API server."""
     config = HttpTransportConfig(connect_timeout=16, max_requests=64, probe_timeout=60)
     launcher = cluster.launcher
     transport = replicas_transport(launcher.layout, launcher.load(), ADMIN, config=config)
@@ -53,7 +53,7 @@ async def patient_client(cluster: TestCluster) -> AsyncIterator[Client]:
 
 
 def memory(pid: int) -> tuple[float, float]:
-    """Proportional and private megabytes."""
+    """Return a process's proportional set size and private memory, in megabytes."""
     pss = private = 0
     for line in Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()[1:]:
         name, value, *_ = line.split()
@@ -65,13 +65,13 @@ def memory(pid: int) -> tuple[float, float]:
 
 
 def cpu_seconds(pid: int) -> tuple[float, float]:
-    """User and system time so far."""
+    """Return a process's user and system CPU seconds so far."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return int(fields[11]) / TICKS, int(fields[12]) / TICKS
 
 
 class ProcessorTime:
-    """What each process of a cluster has used since `restart`."""
+    """Measures the CPU time that each process of a cluster has used since `restart`."""
 
     def __init__(self, cluster: TestCluster) -> None:
         names = cluster.launcher.load().process_names
@@ -89,7 +89,10 @@ class ProcessorTime:
         return {name: sum(cpu_seconds(pid)) - self._before[name] for name, pid in self.pids.items()}
 
     def wait_until_idle(self, patience: int = 30) -> float:
-        """Wait, `patience` seconds at most, and restart; returns the cores in use by then."""
+        """Wait up to `patience` seconds for the cluster to go idle, then call `restart`.
+
+        Return the number of cores in use at that point.
+        """
         for _ in range(patience):
             self.restart()
             time.sleep(1)
@@ -104,12 +107,12 @@ class ProcessorTime:
 
 
 def percentile(values: Sequence[float], share: float) -> float:
-    """The value below which that share of all lies: `percentile(times, 0.9)`."""
+    """Return the value below which the fraction `share` of all lie: `percentile(times, 0.9)`."""
     return sorted(values)[min(len(values) - 1, int(len(values) * share))]
 
 
 def report(what: str, values: Sequence[float], unit: str, goal: Goal | None = None) -> None:
-    """One line: median, ninth decile, extremes, and the median as a ratio of the goal."""
+    """Print one line with the median, p90, minimum, maximum, and the median's ratio to the goal."""
     p50 = statistics.median(values)
     line = (
         f"{what:<44} p50 {p50:8.2f} {unit:<2}  p90 {percentile(values, 0.9):8.2f}  "

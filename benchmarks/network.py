@@ -1,9 +1,9 @@
-"""A pod serves a pod on another machine, beside iperf3 and a ping-pong between those machines.
+"""Benchmark pod-to-pod traffic across machines against iperf3 and a ping-pong between them.
 
     python -m benchmarks.network [RATE]
 
-Machines are network namespaces, so this needs root, iproute2, iptables and iperf3. RATE is that of
-the wire between them, for tc (default 1gbit); with `none` it is as fast as memory.
+The machines are network namespaces, so this needs root, iproute2, iptables and iperf3. RATE is the
+speed of the link between them in tc syntax (default 1gbit). With `none` it is unlimited.
 """
 
 import json
@@ -54,7 +54,7 @@ def server(name: str, node: str, **spec: object) -> dict[str, object]:
 
 
 def medians(run: Callable[[], str]) -> list[float]:
-    """Gbit/s, and milliseconds of a round trip."""
+    """Return the median throughput in Gbit/s and the median round-trip time in milliseconds."""
     rounds = [json.loads(run()) for _ in range(ROUNDS)]
     return [statistics.median(column) for column in zip(*rounds, strict=True)]
 

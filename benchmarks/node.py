@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""One node: starting pods at each isolation level, exec, a restart of its agent, and idle pods.
+"""Benchmark one node: pod starts at each isolation level, exec, an agent restart, and idle pods.
 
     benchmarks/node.py [--runs 20] [--rate 50] [--pods 200] [--idle 20]
 
-A pod runs when a watch reports that its container does. The node is filled in an open loop: pods
-are due at fixed times whether it keeps up or not, and lag counts from then. CPU time is printed
-beside wall time, because it means something on a busy machine, too.
+A pod counts as running when a watch reports its container as running. The node is filled in an open
+loop: pods are due at fixed times whether or not it keeps up, and lag is measured from those times.
+CPU time is printed next to wall time, because it stays meaningful on a busy machine.
 """
 
 import argparse
@@ -51,7 +51,7 @@ def pod(name: str, level: str) -> Object:
 
 
 class Watcher:
-    """The pods, and when each was first seen running."""
+    """Tracks the pods and the time at which each was first seen running."""
 
     def __init__(self) -> None:
         self.pods: dict[str, Object] = {}
@@ -87,7 +87,9 @@ class Benchmark:
         self.watcher = Watcher()
 
     async def levels(self) -> list[str]:
-        """Those of the node, the strongest last, each with a RuntimeClass."""
+        """Create a RuntimeClass for each isolation level of the node and return them, strongest
+        last.
+        """
         status = (await self._client.get(kinds.NODE, NODE))["status"]
         found = [
             name for name in STARTED if name in (h.get("name") for h in status["runtimeHandlers"])
@@ -108,7 +110,9 @@ class Benchmark:
             await self._all_ready()
 
     async def execs(self, name: str, runs: int) -> None:
-        """Through the API server, by a new TLS connection each, as kubectl does."""
+        """Measure exec through the API server, with a new TLS connection each time as kubectl
+        does.
+        """
         url = self._launcher.load().api_url + kinds.POD.path(NAMESPACE, name, "exec")
         query, times = "?command=echo&command=hello&stdout=true", []
         connector = aiohttp.TCPConnector(ssl=tls.client_context(self._launcher.layout, ADMIN))
@@ -125,7 +129,7 @@ class Benchmark:
                 report("exec round trip", times, "ms", EXEC)
 
     async def fill(self, total: int, level: str, rate: float) -> None:
-        """Add pods at `rate` a second, until there are `total`."""
+        """Add `rate` pods per second until there are `total`."""
         names = [f"fill-{number}" for number in range(len(self.watcher.pods), total)]
         began = time.perf_counter()
         due = {name: began + number / rate for number, name in enumerate(names)}
@@ -144,7 +148,9 @@ class Benchmark:
             print(f"  {len(names) / (max(seen.values()) - began):.1f} pods/s, to {total} pods")
 
     async def idle(self, seconds: float) -> None:
-        """Of the agent and the shim, without the pods' own processes."""
+        """Report the idle CPU and memory of the agent and the shim, without the pods' own
+        processes.
+        """
         await asyncio.sleep(2)
         names, before = (NODE, shim_of(NODE)), self._cpu()
         await asyncio.sleep(seconds)
@@ -154,7 +160,9 @@ class Benchmark:
         report(f"{len(self.watcher.pods)} idle pods: PSS", [size], "MB", IDLE_MEMORY)
 
     async def restart(self) -> None:
-        """Every pod is marked unready while the agent is dead: the new one must correct each."""
+        """Measure an agent restart. All pods are marked unready meanwhile, and it must correct
+        each.
+        """
         os.kill(self._pid(NODE), signal.SIGKILL)
         unready = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
         for name in list(self.watcher.pods):
@@ -192,7 +200,9 @@ class Benchmark:
         return pid
 
     def _cpu(self) -> dict[str, float]:
-        """Seconds so far by process; the clock is that of clock_getcpuclockid(3)."""
+        """Return the CPU seconds so far of each process, using the clock of
+        clock_getcpuclockid(3).
+        """
         names = self._launcher.load().process_names
         return {name: time.clock_gettime(~self._pid(name) << 3 | 2) for name in names}
 

@@ -1,4 +1,4 @@
-"""The real Kubernetes API machinery beside a cluster of ours: `kubernetes_peer/` on a real etcd."""
+"""Runs the real Kubernetes API machinery (`kubernetes_peer/` on a real etcd) for comparison."""
 
 import contextlib
 import shutil
@@ -23,15 +23,19 @@ START_SECONDS = 60.0
 
 @dataclass(frozen=True)
 class Peer:
-    """A running server, at the address of our first replica, for the same clients."""
+    """A running upstream API server, at the address of Podling's first replica and for the same
+    clients.
+    """
 
     port: int
     pids: Sequence[int]
-    """Of the server and of its etcd."""
+    """The process IDs of the server and of its etcd."""
 
 
 def build() -> bool:
-    """Build the server, which takes a quarter of an hour at first; False if it cannot be had."""
+    """Build the upstream server (a quarter of an hour the first time). Return False if that
+    fails.
+    """
     missing = [program for program in ("go", "etcd") if shutil.which(program) is None]
     if missing:
         print(f"ours alone is measured: there is no {' and no '.join(missing)} on this machine")
@@ -45,7 +49,7 @@ def build() -> bool:
 
 @contextlib.contextmanager
 def running(cluster: TestCluster) -> Iterator[Peer]:
-    """A server that trusts the cluster's authority, until the end of the block."""
+    """Run the upstream server for the `with` block. It trusts the cluster's CA."""
     layout, replica = cluster.launcher.layout, cluster.launcher.load().replicas[0]
     port, etcd_port, etcd_peer_port = free_ports(3)
     etcd_url, peer_url = (f"http://127.0.0.1:{number}" for number in (etcd_port, etcd_peer_port))

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""How fast three replicas agree: proposals committed a second, latency, reads, idle cost.
+"""Benchmark consensus among three replicas: commits per second, latency, reads and idle cost.
 
     benchmarks/replica.py                three replicas, a process each, gRPC with TLS on loopback
     benchmarks/replica.py --together     all three in one process, which has to do all the work
     benchmarks/replica.py --profile      with a profile of the leader's process
 
-The proposers run in the leader's process, as the API server does beside its store. Every figure is
-the median of `--rounds` rounds; fsync is on.
+The proposers run in the leader's process, just as the API server runs next to its store. Every
+figure is the median of `--rounds` rounds, with fsync on.
 """
 
 import argparse
@@ -40,7 +40,7 @@ CONCURRENCY = (1, 16, 64, 256)
 
 
 class Counter:
-    """The cheapest state machine."""
+    """A minimal state machine that only counts commands."""
 
     command_version = 1
 
@@ -76,7 +76,7 @@ def make_replica(folder: Path, members: dict[int, Member], number: int) -> Repli
 
 
 def prepare(folder: Path) -> dict[int, Member]:
-    """Certificates and free ports."""
+    """Issue certificates and pick free ports for three members."""
     authority = Authority.create("benchmark", system_wall_clock)
     authority.save(folder / "ca.crt", folder / "ca.key")
     members = {}
@@ -93,7 +93,9 @@ def prepare(folder: Path) -> dict[int, Member]:
 async def repeat(
     operation: Callable[[], Awaitable[object]], workers: int, count: int
 ) -> list[float]:
-    """Run `count` operations by so many workers; return the seconds that each took."""
+    """Run `count` operations on `workers` concurrent workers and return the seconds that each
+    took.
+    """
     times: list[float] = []
     left = count
 

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""What a cluster without pods costs at rest: memory and CPU.
+"""Benchmark the memory and CPU usage of an idle cluster without pods.
 
     benchmarks/rest.py [--runs 3] [--seconds 20] [--settle 5]
 
-Memory is the proportional set size of all processes, in which a page shared by n processes counts
-1/n for each; CPU is user and system time over wall time, in percent of one core. Three members of
-etcd, if it is installed, stand idle beside the cluster: on a busy machine only the ratio says much.
+Memory is the proportional set size of all processes: a page shared by n processes counts 1/n for
+each. CPU is user and system time divided by wall time, in percent of one core. If etcd is
+installed, three idle members run alongside for comparison, because on a busy machine only the ratio
+is meaningful.
 """
 
 import argparse
@@ -31,14 +32,14 @@ RATIO = Goal(2, "x")
 
 @dataclass(frozen=True)
 class Usage:
-    """Of one process, or of several together."""
+    """The memory and CPU usage of one process, or the sum for several."""
 
     pss: float = 0.0
     private: float = 0.0
-    """Megabytes, both."""
+    """Private memory in megabytes, the same unit as `pss`."""
     user: float = 0.0
     system: float = 0.0
-    """Percent of a core, both."""
+    """System CPU in percent of a core, the same unit as `user`."""
 
     def __add__(self, other: "Usage") -> "Usage":
         return Usage(
@@ -69,7 +70,7 @@ def measure(cluster: TestCluster, seconds: float) -> dict[str, Usage]:
 
 @contextlib.contextmanager
 def idle_etcd() -> Iterator[Members | None]:
-    """Three members with etcd's defaults; None where it is not installed."""
+    """Run three etcd members with default settings. Yields None if etcd is not installed."""
     if shutil.which("etcd") is None:
         yield None
         return

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Scheduling on thousands of hollow nodes: one decision, and pods from their POST to their binding.
+"""Benchmark scheduling on thousands of hollow nodes: one decision, and pod creation to binding.
 
     benchmarks/scheduler.py [--nodes 5000] [--pods 3000] [--replicas 1]
 
-Pods are created over HTTPS as fast as the API takes them, and count when a watch shows them bound.
-That is done twice: with the kubelets starting the pods meanwhile, on the same cores, and with the
-kubelets paused, as upstream's scheduler_perf has none.
+Pods are created over HTTPS as fast as the API accepts them, and count when a watch shows them
+bound. This runs twice: once while the kubelets start the pods on the same cores, and once with the
+kubelets paused, because upstream's scheduler_perf has no kubelets.
 """
 
 import argparse
@@ -45,7 +45,7 @@ WORKLOADS: dict[str, tuple[int, Object]] = {
     "spread over racks": (1, {"topologySpreadConstraints": [{"topologyKey": "rack", **SELECTOR}]}),
     "one for each node": (1, {"affinity": {"podAntiAffinity": APART}}),
 }
-"""How many workloads take turns, and what their pods ask for."""
+"""By case: the number of workloads that take turns, and the spec fields of their pods."""
 
 
 def pod(name: str, labels: dict[str, str], spec: Object) -> Object:
@@ -59,7 +59,7 @@ def pod(name: str, labels: dict[str, str], spec: Object) -> Object:
 
 
 def decisions(nodes: int, workloads: int, spec: Object) -> float:
-    """Microseconds of processor time for one, without an API server."""
+    """Return the CPU microseconds per scheduling decision, without an API server."""
     cluster, profile = Cluster(), default_profile(Listers())
     for name in map(str, range(nodes)):
         metadata = {"name": name, "labels": {HOSTNAME: name, "rack": name[-1]}}
@@ -94,7 +94,7 @@ async def throughput(cluster: TestCluster, kubelets: str, count: int) -> None:
 
 
 async def matching(cluster: TestCluster, round_: str, fields: str, count: int) -> None:
-    """Return when that many pods of the round match the field selector."""
+    """Wait until `count` pods of the round match the field selector `fields`."""
     async with (
         patient_client(cluster) as client,
         client.watch(kinds.POD, label_selector=f"round={round_}", field_selector=fields) as events,

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""What it costs to find the objects of a list by their labels.
+"""Benchmark filtering a list by a label selector.
 
     benchmarks/selecting.py [--objects 5000] [--runs 20]
 
-Processor time for one list by a label that no object has, and what share that is of the time that
-it takes to judge each object by itself, as a watch does with each event.
+Measures the CPU time of one list by a label that no object has, and compares it with matching each
+object individually, as a watch does for each event.
 """
 
 import argparse

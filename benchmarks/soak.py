@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Whether memory, file descriptors and the cluster's directory stay level under steady churn.
+"""Check that memory, file descriptors and disk usage stay level under steady churn.
 
     benchmarks/soak.py [--minutes 30] [--period 2] [--replicas 1]
 
@@ -112,7 +112,7 @@ async def soak(cluster: TestCluster, seconds: float, period: float) -> list[tupl
 
 
 def judge(samples: list[tuple[float, Sample]], seconds: float) -> bool:
-    """Print a table; whether everything is level."""
+    """Print a table of the samples and return whether every value stayed level."""
     level = True
     for name in samples[0][1]:
         first, middle, last = (

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""Who keeps a leader on a machine that has no time: `podling store` beside etcd, both at once.
+"""Compare how well `podling store` and etcd keep a leader on a CPU-starved machine.
 
     benchmarks/starved.py [--spinning 50] [--writers 4] [--seconds 30]
 
-Three members each, with the same time-outs, among processes that do nothing but spin. Writers put
-one value after another into each cluster; a write that fails is made again, at the next member, and
-has waited since its first attempt. Prints for each cluster how many terms began, for how long no
-member said that it leads, and how long writes waited.
+Both run at the same time, with three members each and the same timeouts, among busy-looping
+processes. Writers put values sequentially into each cluster. A failed write is retried on the next
+member, and its latency counts from the first attempt. For each cluster the output shows the number
+of new terms, the time without a leader, and the write latencies.
 
-Goals: no more elections than etcd, and no write that waits longer than three times etcd's longest.
+Goals: no more elections than etcd, and no write that takes over three times etcd's slowest.
 """
 
 import argparse
@@ -31,28 +31,28 @@ from benchmarks.store_beside_etcd import VALUE, Members, revision, running
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
 
 ATTEMPT_SECONDS = 10.0
-"""How long an attempt to write may take."""
+"""The timeout of one write attempt, in seconds."""
 LOOK_INTERVAL = 0.25
-"""Seconds between two looks at who leads."""
+"""Seconds between two polls for the leader."""
 MOST_WAIT = 3.0
-"""The longest write may take this many times as long as etcd's."""
+"""Goal: the slowest write takes at most this many times as long as etcd's slowest."""
 
 
 @dataclass
 class Seen:
-    """What one cluster did."""
+    """The measurements of one cluster."""
 
     terms: int = 0
-    """That began while it was watched."""
+    """The number of Raft terms that began during the measurement."""
     leaderless: float = 0.0
-    """Seconds in which no member said that it leads."""
+    """Seconds during which no member reported itself as leader."""
     waits: list[float] = field(default_factory=list)
     """Seconds that each write took, in the order in which they ended."""
 
 
 @contextlib.contextmanager
 def starved(spinning: int) -> Iterator[None]:
-    """Within, so many processes use all the time that they get."""
+    """Run `spinning` busy-looping processes for the duration of the `with` block."""
     command = [sys.executable, "-S", "-c", "while True: pass"]
     processes = [subprocess.Popen(command) for _ in range(spinning)]
     try:
@@ -65,7 +65,7 @@ def starved(spinning: int) -> Iterator[None]:
 
 
 def write(members: Members, writer: int, seen: Seen, until: float) -> None:
-    """Put one value after another; each counts when it is written."""
+    """Put values sequentially until `until`, and record each one's latency including retries."""
     channels = [grpc.insecure_channel(endpoint) for endpoint in members.endpoints]
     stubs = itertools.cycle(rpc_pb2_grpc.KVStub(channel) for channel in channels)
     request = rpc_pb2.PutRequest(key=f"starved-{writer}".encode(), value=VALUE)
@@ -83,7 +83,7 @@ def write(members: Members, writer: int, seen: Seen, until: float) -> None:
 
 
 def watch(members: Members, seen: Seen, until: float) -> None:
-    """Note terms, and times without a leader."""
+    """Poll the members and record new terms and the time without a leader."""
     channels = [grpc.insecure_channel(endpoint) for endpoint in members.endpoints]
     stubs = [rpc_pb2_grpc.MaintenanceStub(channel) for channel in channels]
     first = newest = 0
@@ -106,7 +106,7 @@ def watch(members: Members, seen: Seen, until: float) -> None:
 
 
 def measure(clusters: dict[str, Members], writers: int, seconds: float) -> dict[str, Seen]:
-    """Write to all clusters at once, for so long."""
+    """Write to all clusters concurrently for `seconds` and return their measurements."""
     found = {name: Seen() for name in clusters}
     until = time.monotonic() + seconds
     threads = [

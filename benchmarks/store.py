@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""How fast the store is as an API server uses it: called in process, three members over loopback.
+"""Benchmark the store as an API server uses it: called in process, three members on loopback.
 
     benchmarks/store.py [--seconds 3] [--rounds 5] [--value-bytes 256]
 
-The members are processes of their own, with disks that are really synced; the one in this process
-leads, as that of the API server that gets the most work does. Prints the median of the rounds.
+Each member is a separate process and really syncs its disk. The member in this process is the
+leader, like the one next to the busiest API server. Prints the median of the rounds.
 """
 
 import argparse
@@ -37,21 +37,21 @@ WRITERS = (1, 16, 64)
 RANGE_KEYS = 5000
 WATCHERS = 1000
 EVENT_RATE = 200
-"""Events per second, each for every watcher."""
+"""Events per second. Every watcher receives each event."""
 CLUSTER = 1
 
 
 @dataclass(frozen=True)
 class Result:
-    """Of one round."""
+    """The measurements of one round."""
 
     rate: float
     """Operations per second."""
     p50: float
     p99: float
-    """Milliseconds."""
+    """The 99th percentile latency in milliseconds, the same unit as `p50`."""
     cpu: float
-    """Microseconds of this process's processor time for each operation."""
+    """This process's CPU microseconds per operation."""
 
 
 def build(member: int, ports: list[int], folder: Path) -> StoreServer:
@@ -79,7 +79,7 @@ def build(member: int, ports: list[int], folder: Path) -> StoreServer:
 
 
 async def follow(member: int, ports: list[int], folder: Path) -> None:
-    """One of the other members: until standard input ends."""
+    """Run one of the follower members until standard input is closed."""
     server = build(member, ports, folder)
     await server.start()
     await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
@@ -106,7 +106,7 @@ async def load(
 
 
 def result(times: list[float], lasted: float, cpu: float) -> Result:
-    """Of operations that took so long each, and `lasted` seconds in all."""
+    """Summarize the latencies `times` of a round that `lasted` that many seconds."""
     times.sort()
     return Result(
         len(times) / lasted,
@@ -156,9 +156,10 @@ async def measure(store: Store, options: argparse.Namespace) -> None:
 
 
 async def watch(store: Store, seconds: float, value: bytes) -> Result:
-    """From each put's begin to each of the watchers of its range, which all watch the same one.
+    """Measure the latency from the start of each put until each watcher receives it.
 
-    Puts are due at fixed moments, whatever became of those before.
+    All watchers watch the same range. Puts start at fixed times, whether or not earlier ones have
+    finished.
     """
     loop = asyncio.get_running_loop()
     begun: dict[bytes, float] = {}

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Puts a second through gRPC: `podling store` beside etcd, in turns on the same machine and disk.
+"""Compare the gRPC put rate of `podling store` and etcd, in turns on the same machine and disk.
 
     benchmarks/store_beside_etcd.py [--clients 1 16 64 256] [--seconds 4] [--rounds 5]
 
-Three members each, over loopback, every write synced to disk by both. The load comes from h2load
-(Debian: nghttp2-client), which costs a fraction of what any gRPC library's client does: so the
-servers share the two cores with little else. Each client is a connection with one put at a time
-under way, of 256 bytes to one key, to the leader. Prints medians and ratios; a round in which not
-every put became a revision is an error.
+Each has three members on loopback and syncs every write to disk. The load comes from h2load
+(Debian: nghttp2-client), which is far cheaper than any gRPC library's client, so the servers have
+the two cores almost to themselves. Each client is one connection to the leader with one put in
+flight, of 256 bytes to a single key. Prints medians and ratios. It is an error if not every put of
+a round created a revision.
 """
 
 import argparse
@@ -32,7 +32,7 @@ from tests.ports import free_ports
 
 VALUE = os.urandom(256)
 GOALS = {1: 0.4, 16: 0.4, 64: 0.22, 256: 0.18}
-"""Share of etcd's puts a second, by clients."""
+"""The goal as a fraction of etcd's puts per second, by number of clients."""
 PROGRAMS = {
     "etcd": [shutil.which("etcd") or "etcd"],
     "podling": [str(Path(sys.executable).with_name("podling")), "store"],
@@ -41,15 +41,15 @@ PROGRAMS = {
 
 @dataclass(frozen=True)
 class Result:
-    """Of one round."""
+    """The measurements of one round."""
 
     rate: float
     """Puts per second."""
     p50: float
     p99: float
-    """Milliseconds."""
+    """The 99th percentile latency in milliseconds, the same unit as `p50`."""
     cpu: float
-    """Microseconds of processor time of all three members, per put."""
+    """The CPU microseconds of all three members per put."""
 
 
 class Members:
@@ -77,7 +77,7 @@ class Members:
             self._processes.append(subprocess.Popen(command, stdout=output, stderr=output))
 
     def leader(self) -> str:
-        """The endpoint of the leader, once there is one."""
+        """Wait for a leader and return its endpoint."""
         deadline = time.monotonic() + 30
         while time.monotonic() < deadline:
             for endpoint in self.endpoints:
@@ -91,7 +91,7 @@ class Members:
         sys.exit(f"no leader among {self.endpoints} within 30 s")
 
     def cpu(self) -> float:
-        """Seconds of processor time that the three have used."""
+        """Return the CPU seconds that the three members have used."""
         ticks = 0
         for process in self._processes:
             fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
@@ -107,7 +107,7 @@ class Members:
 
 @contextlib.contextmanager
 def running(folder: Path) -> Iterator[dict[str, Members]]:
-    """Both clusters."""
+    """Run both clusters, etcd and `podling store`, for the `with` block."""
     clusters: dict[str, Members] = {}
     try:
         for name, program in PROGRAMS.items():
@@ -126,7 +126,7 @@ def revision(endpoint: str) -> int:
 
 
 def load(members: Members, clients: int, puts: int, folder: Path) -> Result:
-    """Make about `puts` puts with so many clients at once."""
+    """Send about `puts` puts from `clients` concurrent clients and return the measurements."""
     endpoint = members.leader()
     body = rpc_pb2.PutRequest(key=b"bench", value=VALUE).SerializeToString()
     (folder / "put").write_bytes(struct.pack(">BI", 0, len(body)) + body)

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""From the leader's end to the next acknowledged put, in a store of three processes.
+"""Benchmark the time from a leader failure to the next acknowledged put in a three-member store.
 
     benchmarks/store_failover.py [--runs 20] [--mode kill|pause|both] [--timeout 0.5]
 
-Three writers put a key each over gRPC, one put after the other, each beginning at another member
-and going on to the next after an error. What counts is the first put that was begun after the
-leader was hit and acknowledged, with all errors, time-outs and repetitions that came before it.
-Every acknowledged put must be there at the end.
+Three writers each put a key sequentially over gRPC. Each starts at a different member and moves to
+the next after an error. The time runs until the first put that began after the failure is
+acknowledged, and includes all errors, timeouts and retries before it. Every acknowledged put must
+still exist at the end.
 """
 
 import argparse
@@ -29,15 +29,15 @@ from tests.faults.etcd_client import EtcdClient
 from tests.faults.members import Member, Members, loopback_places
 
 ELECTIONS = 1.45
-"""The goal, in election time-outs."""
+"""The goal for the failover time, in election timeouts."""
 MODES = {"kill": signal.SIGKILL, "pause": signal.SIGSTOP}
 PAUSE = 0.01
-"""Seconds between two puts of a writer, and between two attempts at one."""
+"""Seconds between a writer's puts, and between retries of one put."""
 PATIENCE = 30.0
 
 
 class Writer:
-    """Puts 1, 2, 3 ... to a key of its own."""
+    """A client that puts 1, 2, 3 ... to its own key."""
 
     def __init__(self, name: str, clients: Sequence[EtcdClient]) -> None:
         self.name = name
@@ -64,13 +64,15 @@ class Writer:
             await asyncio.sleep(PAUSE)
 
     async def resumed(self, hit: float) -> float:
-        """Seconds from `hit` (monotonic, now) to the first put begun after it."""
+        """Return the seconds from `hit` (monotonic time, now) until a put begun after it
+        succeeds.
+        """
         self._hit, self._resumed = hit, asyncio.get_running_loop().create_future()
         async with asyncio.timeout(PATIENCE):
             return await self._resumed
 
     async def check(self) -> None:
-        """Whatever was acknowledged is there, or what came after it."""
+        """Check that the key holds the last acknowledged value or a later one."""
         found = await self._clients[0].do(RangeRequest(self.name.encode()))
         if int(found.kvs[0].value) < self._acknowledged:
             raise SystemExit(
@@ -79,7 +81,7 @@ class Writer:
 
 
 async def settle(members: Members, clients: Sequence[EtcdClient]) -> Member:
-    """Wait until all are of one mind about who leads; returns the leader."""
+    """Wait until all members agree on the leader, and return it."""
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline:
         with contextlib.suppress(grpc.aio.AioRpcError):
@@ -98,7 +100,7 @@ async def hit_leader(
     number: signal.Signals,
     rng: random.Random,
 ) -> list[float]:
-    """Seconds until each writer writes on; afterwards all members run again."""
+    """Kill or pause the leader and return each writer's outage in seconds. Restores the member."""
     leader = await settle(members, clients)
     assert leader.process is not None
     await asyncio.sleep(0.5 + rng.random())  # anywhere between two heartbeats

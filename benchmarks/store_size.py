@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""A store of a million keys: its memory, its restart, and how long it ever holds the event loop.
+"""Benchmark a store with a million keys: memory, restart time, and its longest event loop stall.
 
     benchmarks/store_size.py [--keys 1000000] [--value-bytes 256]
 
-One member in a process of its own. It is filled, compacted, and overwritten by a tenth with
-snapshots under way; then it ends and starts again on the same directory. A stall is the processor
-time that the loop's thread spends between two turns of a probe, so that busy neighbours do not
-count; the wall clock's is printed too.
+One member runs in its own process. It is filled and compacted, a tenth of its keys is overwritten
+while snapshots run, and then it restarts on the same directory. A stall is the CPU time that the
+loop's thread spends between two runs of a probe, so other load on the machine does not affect it.
+The wall-clock time is printed too.
 """
 
 import argparse
@@ -35,13 +35,13 @@ from podling.controlplane.wal.disk import OsDisk
 from tests.ports import free_ports
 
 BATCH = 100
-"""Puts in a transaction."""
+"""The number of puts per transaction."""
 PROBE = 0.001
-"""Seconds between two turns of the probe."""
+"""Seconds between two runs of the probe."""
 
 
 class Probe:
-    """The longest that the loop was held since `restart`."""
+    """Measures the longest stall of the event loop since `restart`."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -70,7 +70,7 @@ class Probe:
 
 
 def resident() -> float:
-    """Megabytes of memory that this process has."""
+    """Return this process's resident memory in megabytes."""
     with open("/proc/self/status", encoding="ascii") as status:
         return next(int(line.split()[1]) / 1024 for line in status if line.startswith("VmRSS"))
 

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""How long `podling up` takes until all is Ready, and `podling down`.
+"""Benchmark how long `podling up` takes until everything is Ready, and `podling down`.
 
     benchmarks/up.py [--runs 5] [--replicas 3] [--nodes 3]
 
-Each run makes a cluster without the help of a warm fork server, stops it, starts it again with the
-data it has, purges it, and makes the next one while a warm fork server is there: one of the same
-size, and one of a single replica and node, as tests have it. Beside it the time that Python takes
-to import the largest libraries. The first run is not counted: it compiles byte-code and fills the
-page cache.
+Each run creates a cluster without a warm fork server, stops it, restarts it with its data, and
+purges it. It then creates two more with a warm fork server: one of the same size, and one with a
+single replica and node, as tests use. For comparison it measures how long Python takes to import
+the largest libraries. The first run is not counted, because it compiles bytecode and fills the page
+cache.
 """
 
 import argparse
@@ -28,10 +28,10 @@ IMPORTS = "import grpc, aiohttp, cryptography.x509, uvloop"
 
 
 class Stopwatch:
-    """Runs the command line on one folder."""
+    """Runs and times `podling` commands on one cluster directory."""
 
     def __init__(self, folder: Path, surroundings: str) -> None:
-        """A warm fork server is found only from the same `surroundings`."""
+        """Only commands with the same `surroundings` value share a warm fork server."""
         self._command = [str(Path(sys.executable).with_name("podling")), "--dir", str(folder)]
         self._environment = os.environ | {"LC_BENCHMARK": surroundings}
         # Set in some images; it would have every command compiled again each time.

@@ -7,12 +7,14 @@ from typing import Any
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 VERSION = "podling/VERSION"
-"""`podling/version.py` reads it."""
+"""The path of the version file in a distribution, which `podling/version.py` reads."""
 PROTO = "podling/controlplane/clusterpb/cluster.proto"
 
 
 class AddedFiles(BuildHookInterface):
-    """Writes nothing into the checkout, whose version must keep following git."""
+    """Adds the files to the build only. The checkout is untouched, so its version keeps following
+    git.
+    """
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory()

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Send the same manifests to two API servers, and print where their answers differ.
+"""Send the same manifests to two API servers and print where their responses differ.
 
-Every object is created and applied as a dry run. It agrees if both servers refuse it, or if both
-return the same in every field, managedFields included. Namespaces, their default ServiceAccounts
-and CustomResourceDefinitions are really created, so use servers that you can throw away.
+Every object is created and applied as a dry run. The servers agree if both reject it, or if both
+return the same value in every field, including managedFields. Namespaces, their default
+ServiceAccounts and CRDs are really created, so use disposable servers.
 """
 
 import argparse
@@ -28,13 +28,13 @@ DRY_RUN = {"dryRun": "All", "fieldManager": "compare", "fieldValidation": "Stric
 RANDOM = re.compile(
     r"\d{4}-\d\d-\d\dT[\d:]{8}Z|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|kube-api-access-\w{5}"
 )
-"""Times, uids and generated volume names."""
+"""Matches the values that differ between runs: times, UIDs and generated volume names."""
 ALLOCATED = re.compile(r"Service\.spec\.(clusterIP|healthCheckNodePort|ports\[\]\.nodePort)")
 ABSENT = "(absent)"
 
 
 class Loader(yaml.SafeLoader):
-    """Leaves dates and `=` as text, as kubectl does."""
+    """A YAML loader that leaves dates and `=` as strings, as kubectl does."""
 
 
 for tag in ("timestamp", "value"):
@@ -50,7 +50,7 @@ class Server:
     async def call(
         self, method: str, path: str, obj: Object | None = None, **query: str
     ) -> Object | None:
-        """The answer; None if the request was refused."""
+        """Send a request and return the parsed response, or None if it was rejected."""
         media_type = "application/apply-patch+yaml" if method == "PATCH" else "application/json"
         headers = {"Accept": "application/json", "Content-Type": media_type}
         body = json.dumps(obj).encode() if obj else b""
@@ -59,7 +59,7 @@ class Server:
         return json.loads(response.body) if response.status < 300 else None
 
     async def collection(self, obj: Object) -> str:
-        """The path at which the object is created; empty if its kind is not served."""
+        """Return the API path at which `obj` is created, or "" if its kind is not served."""
         root = f"/{'apis' if '/' in obj['apiVersion'] else 'api'}/{obj['apiVersion']}"
         for resource in (await self.call("GET", root) or {}).get("resources", ()):
             if resource["kind"] == obj["kind"] and "/" not in resource["name"]:
@@ -75,7 +75,9 @@ class Server:
             await self.call("POST", f"/api/v1/namespaces/{name}/serviceaccounts", account)
 
     async def answers(self, obj: Object) -> Object:
-        """What a create and an apply return; empty if the kind is not served."""
+        """Return the responses to a dry-run create and apply of `obj`, or {} if its kind is not
+        served.
+        """
         if not (path := await self.collection(obj)):
             return {}
         if "/namespaces/" not in path:
@@ -95,7 +97,7 @@ def namespace_of(obj: Object) -> str:
 
 
 def comparable(answer: Object | None, sent: Object) -> Any:
-    """Without what differs between two runs of one server."""
+    """Normalize a response by removing what differs between two runs of the same server."""
     if answer is None:
         return "refused"
     metadata = answer["metadata"]
@@ -119,7 +121,7 @@ def differences(first: Any, second: Any, path: str) -> Iterator[str]:
 
 
 def read_objects(directory: Path) -> list[Object]:
-    """Every distinct object in the YAML files below a directory, definitions first."""
+    """Return every distinct object in the YAML files below a directory, CRDs first."""
     found: dict[str, Object] = {}
     for file in sorted(each for each in directory.rglob("*") if each.suffix in (".yaml", ".yml")):
         try:
@@ -135,7 +137,7 @@ def read_objects(directory: Path) -> list[Object]:
 
 
 async def compare(configs: list[Path], objects: list[Object], ignored: str) -> bool:
-    """Print the differences; returns whether there are none."""
+    """Print the differences between the servers and return whether there are none."""
     servers = [Server(kubeconfig.transport(kubeconfig.load(each))) for each in configs]
     paths: Counter[str] = Counter()
     agree = total = 0

@@ -47,7 +47,7 @@ SPECIAL: dict[str, dict[str, Any]] = {
     },
     f"{META}.FieldsV1": {"type": "object"},
 }
-"""Types that are written in JSON as something else than an object of fields."""
+"""Types whose JSON form is not an object with fields."""
 
 Schema = dict[str, Any]
 
@@ -89,7 +89,7 @@ def generate() -> dict[Path, str]:
 
 
 def lines(table: dict[str, Any]) -> str:
-    """JSON with one entry of each section per line, so that changes can be read."""
+    """Format a table as JSON with one entry per line, so that diffs are readable."""
     sections = []
     for name, section in table.items():
         if isinstance(section, str):
@@ -118,7 +118,9 @@ def definitions() -> dict[str, Schema]:
 
 
 def clean(schema: Schema) -> Schema:
-    """One type without its descriptions, and with nullability undone: every field may be null."""
+    """Return a type's schema without descriptions or null markers, since every field may be
+    null.
+    """
     result = field(schema)
     properties = schema.get("properties")
     if properties:
@@ -140,12 +142,13 @@ KEY_DEFAULTS = {
     ("ServicePort", "protocol"): "TCP",
     ("LocalObjectReference", "name"): "",
 }
-"""Of fields in `core/v1` that are keys of lists: server-side apply needs them."""
+"""Default values of the `core/v1` fields that are list keys, which server-side apply needs."""
 
 
 def add_defaults(types: dict[str, Schema]) -> None:
-    """The defaults of keys, and `{}` for structs that Go's objects have even where they are empty,
-    as upstream's OpenAPI v3 has them."""
+    """Add the defaults of upstream's OpenAPI v3: those of list keys, and `{}` for non-pointer
+    structs.
+    """
     messages = json.loads(PROTOBUF_FACTS.read_text())["messages"]
     for name, schema in types.items():
         properties = schema.get("properties", {})
@@ -183,9 +186,11 @@ SPECIAL_ZEROS = {
     "MicroTime": None,
     "RawExtension": None,
 }
-"""Structs with a JSON form of their own."""
+"""The zero values of structs that have a custom JSON form."""
 OMITZERO = {(f"{META}.ObjectMeta", "creationTimestamp")}
-"""Structs that are left out when they are zero; the flags do not tell this from `omitempty`."""
+"""Struct fields that are omitted when zero. The protobuf flags cannot tell this from
+`omitempty`.
+"""
 
 
 def zeros(types: dict[str, Schema]) -> dict[str, dict[str, Any]]:
@@ -213,7 +218,7 @@ def zero_of(shape: str, kind: str, flags: str) -> Any:
 
 
 def fields_of(messages: dict[str, Any], message: str) -> Iterator[tuple[str, str, str, str]]:
-    """Those of the messages that are inlined, too."""
+    """Yield the fields of a protobuf message, including those of inlined messages."""
     for name, shape, kind, flags in messages.get(message, {}).values():
         if "i" in flags:
             yield from fields_of(messages, kind)
@@ -241,7 +246,7 @@ def field(schema: Schema) -> Schema:
 
 
 def protobuf_table(types: dict[str, Schema]) -> dict[str, Any]:
-    """Kinds and the messages they reach; see `kube/protobuf_table.py` for the meaning."""
+    """Return the table of kinds and the messages they use. `kube/protobuf_table.py` explains it."""
     facts = json.loads(PROTOBUF_FACTS.read_text())["messages"]
     kinds = {}
     for name, schema in types.items():
@@ -270,13 +275,15 @@ def message_of(name: str) -> str:
 # Kinds
 
 VERBS = {"post": "create", "put": "update"}
-"""The package names verbs by their HTTP methods; `global_list` is a list over all namespaces."""
+"""Maps lightkube's verb names (HTTP methods) to Kubernetes'. Its `global_list` spans all
+namespaces.
+"""
 
 
 def kinds_table() -> dict[str, Any]:
-    """`apps/v1 Deployment` -> where it is found and what may be done with it.
+    """Return the plural name, scope and verbs of each kind, keyed like `apps/v1 Deployment`.
 
-    Stable versions only: kube-apiserver does not serve the others by default.
+    Only stable versions are included, because kube-apiserver does not serve the others by default.
     """
     table: dict[str, Any] = {}
     subresources: dict[str, dict[str, list[Any]]] = {}
@@ -294,7 +301,7 @@ def kinds_table() -> dict[str, Any]:
 
 
 def api_infos() -> Iterator[tuple[Any, bool]]:
-    """What lightkube knows of each resource, and whether it is namespaced."""
+    """Yield lightkube's information about each resource, and whether the resource is namespaced."""
     for module in pkgutil.iter_modules(lightkube.resources.__path__):
         members = vars(importlib.import_module(f"lightkube.resources.{module.name}"))
         for member in members.values():

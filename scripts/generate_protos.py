@@ -52,7 +52,7 @@ def main() -> int:
 
 
 def generate(out: Path) -> None:
-    """Run protoc over all of `proto/` into `out`, and make each output folder a package."""
+    """Run protoc over all of `proto/` into `out`, and make each output directory a package."""
     sources = sorted(
         str(path.relative_to(ROOT / "proto")) for path in ROOT.glob("proto/**/*.proto")
     )
@@ -78,7 +78,7 @@ def generate(out: Path) -> None:
 
 
 def tools() -> Path:
-    """The compiler's own environment, made on first use; returns its folder of programs."""
+    """Create protoc's own virtual environment on first use, and return its `bin` directory."""
     marker = TOOLS / "pins"
     if not marker.exists() or marker.read_text() != "\n".join(PINS):
         venv.create(TOOLS, clear=True, with_pip=True)
@@ -88,7 +88,9 @@ def tools() -> Path:
 
 
 def committed_modules() -> dict[str, str]:
-    """Every generated module in the tree, by its path below the root as users import it."""
+    """Return the content of every generated module in the tree, by its import path as a file
+    path.
+    """
     found: dict[str, str] = {}
     for floor in ("kube", "controlplane", "node", "proxy", "podling"):
         for pattern in GENERATED:

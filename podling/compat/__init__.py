@@ -1,5 +1,5 @@
-"""Spellings of earlier releases that keep working: module paths, names, arguments and commands.
+"""Backward compatibility for module paths, names, arguments and commands of earlier releases.
 
-They work silently and appear in no help. Podling's own code uses none of them.
-`tests/releases` checks the public surface of each release against today's code.
+The old spellings work without warnings and do not appear in any help text. Podling's own code uses
+none of them. `tests/releases` checks the public API of each release against the current code.
 """

@@ -6,13 +6,13 @@ from collections.abc import Callable
 import click
 
 SUBCOMMANDS = {"image": {"add": "map"}}
-"""Command -> old subcommand -> today's."""
+"""Command -> old subcommand name -> current name."""
 FLAGS = {"simulate": {"store": {"--plant": "inject"}}}
-"""Command -> subcommand -> old flag -> today's parameter."""
+"""Command -> subcommand -> old flag -> current parameter name."""
 
 
 def restore(name: str, command: click.Command) -> None:
-    """Add the old spellings to the top-level command `name`; repeating this changes nothing."""
+    """Add the old subcommands and flags to the top-level command `name`. Idempotent."""
     if not isinstance(command, click.Group):
         return
     for old, current in SUBCOMMANDS.get(name, {}).items():

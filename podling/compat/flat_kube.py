@@ -1,4 +1,4 @@
-"""Signatures of the first release's `podling.kube`, offered at its old module paths only."""
+"""The first release's signatures of `podling.kube`, available only at its old module paths."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -27,7 +27,7 @@ class Reflector(reflector.Reflector):
 
 
 class HttpTransportConfig(http_transport.HttpTransportConfig):
-    """Takes positional arguments in their old order."""
+    """An `HttpTransportConfig` that takes its positional arguments in their old order."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(**dict(zip(TRANSPORT_FIELDS, args, strict=False)), **kwargs)
@@ -35,7 +35,9 @@ class HttpTransportConfig(http_transport.HttpTransportConfig):
 
 @dataclass(frozen=True, slots=True)
 class Happening(event_series.Happening):
-    """The component used to be an argument of `event_object`."""
+    """A `Happening` whose `component` is optional, because it used to be passed to
+    `event_object`.
+    """
 
     component: str = field(default="", kw_only=True)
 
@@ -75,4 +77,4 @@ OVERRIDES: Mapping[str, Mapping[str, object]] = {
     "podling.kube.informer": {"InformerFactory": InformerFactory},
     "podling.kube.reflector": {"Reflector": Reflector, "WATCH_SECONDS": watch_turns.WATCH_SECONDS},
 }
-"""Old module path -> the names that differ from those of today's module."""
+"""Old module path -> the names whose objects differ from those in the current module."""

@@ -15,11 +15,11 @@ CHANGED = frozenset(
         "reflector",
     )
 )  # fmt: skip
-"""Old paths at which `podling.compat.flat_kube` overrides some of today's names."""
+"""Old module paths at which `podling.compat.flat_kube` overrides some of the current names."""
 
 
 class MovedModules:
-    """A finder and loader, as `importlib.abc` describes them."""
+    """An import finder and loader (see `importlib.abc`) for the old paths of moved modules."""
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
@@ -41,8 +41,8 @@ class MovedModules:
 
 
 def install() -> None:
-    """Add the hook before Python's own finders.
+    """Install the import hook ahead of Python's own finders.
 
-    They would load a second copy of a module whose package has moved along with it.
+    Those would load a second copy of a module whose package has moved along with it.
     """
     sys.meta_path.insert(0, MovedModules())

@@ -1,6 +1,6 @@
 """The arguments and attributes that `Kind` had in the first release.
 
-Today they belong to the API server's `Resource`, which supplies them for the built-in kinds.
+They now belong to the API server's `Resource`, which supplies them for the built-in kinds.
 """
 
 import functools
@@ -71,7 +71,9 @@ _described: dict[Kind, Details] = {}
 
 
 def described(*args: Any, **kwargs: Any) -> Kind:
-    """Make a `Kind` from its old arguments, and remember those that it has no field for."""
+    """Create a `Kind` from its old arguments, and remember those that it no longer has fields
+    for.
+    """
     details = Details(*args, **kwargs)
     kind = Kind(details.group, details.version, details.kind, details.plural, details.namespaced)
     _described[kind] = details
@@ -79,7 +81,9 @@ def described(*args: Any, **kwargs: Any) -> Kind:
 
 
 def of(kind: Kind) -> Details:
-    """What was given for `kind`, else what the API server knows, else Kubernetes' defaults."""
+    """Return the old fields of `kind`: from `described`, the API server, or Kubernetes'
+    defaults.
+    """
     known = _described.get(kind) or _built_in().get(kind)
     return known or _details(kind, kind.kind.lower(), f"/registry/{kind.group}/{kind.plural}/")
 

@@ -125,4 +125,4 @@ MOVED = {
     for (old, new), modules in _MOVES.items()
     for module in modules.split()
 }
-"""Old module path -> today's."""
+"""Old module path -> current module path."""

@@ -1,6 +1,6 @@
-"""Names and arguments that were renamed in modules which kept their path.
+"""Old names and arguments that were renamed within modules that kept their path.
 
-Such a module ends with `old_names.restore(__name__)`, and the tables here say what that adds.
+Such a module ends with `old_names.restore(__name__)`, which adds what the tables here list for it.
 """
 
 import functools
@@ -24,7 +24,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
 }
-"""Module -> old name -> `module:name` of today, which is imported on first use."""
+"""Module -> old name -> current `module:name`, which is imported on first use."""
 
 KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
     "podling.launcher.chaos.processes": {"Chaos.__init__": {"dice": "rng"}},
@@ -38,13 +38,13 @@ KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
         "TestCluster.up": {"wanted": "spec"},
     },
 }
-"""Module -> method -> old keyword argument -> today's."""
+"""Module -> method -> old keyword argument -> current keyword argument."""
 
 ATTRIBUTES: Mapping[str, Mapping[str, str]] = {
     "podling.cluster.layout": {"Layout.launcher_state": "shim_state"},
     "podling.launcher.status": {"NodeState.launcher_pid": "shim_pid"},
 }
-"""Module -> old attribute of a class -> today's."""
+"""Module -> old class attribute -> current attribute name."""
 
 SPEC_ARGUMENTS = (
     "replicas", "nodes", "timings", "max_nodes", "max_pods", "network", "load_balancer_pool",
@@ -59,11 +59,11 @@ KIND_ATTRIBUTES = (
     "singular", "storage_key", "storage_prefix", "storage_range", "subresource", "subresources",
     "verbs",
 )  # fmt: skip
-"""What `Kind` knew when it was also the API server's record of a resource."""
+"""The attributes that `Kind` had when it was also the API server's record of a resource."""
 
 
 def restore(module_name: str) -> None:
-    """Add the old spellings to a module that has just defined today's."""
+    """Add the old names to a module that has just defined the current ones."""
     module = sys.modules[module_name]
     if module_name in NAMES:
         vars(module)["__getattr__"] = functools.partial(_old_name, module_name)
@@ -101,7 +101,9 @@ def _member(module: ModuleType, path: str) -> tuple[type, str]:
 
 
 def _ignoring_clock(initialize: Callable[..., None]) -> Callable[..., None]:
-    """`LocalCluster` took a wall clock as its second argument."""
+    """Wrap `LocalCluster.__init__` to accept and ignore the wall clock that was its second
+    argument.
+    """
 
     @functools.wraps(initialize)
     def call(self: object, *args: Any, clock: object = None, **kwargs: Any) -> None:

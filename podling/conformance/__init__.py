@@ -1,5 +1,5 @@
-"""The official conformance tests of Kubernetes, retold in Python, for any cluster.
+"""The official Kubernetes conformance tests, rewritten in Python, for any cluster.
 
-A folder for each SIG, a test for each of upstream's, by whose name it goes; beside them what the
-tests share. They know a cluster by its kubeconfig alone.
+There is one directory per SIG and one test per upstream test, marked with the upstream name. The
+modules next to them are shared helpers. The tests access a cluster only through its kubeconfig.
 """

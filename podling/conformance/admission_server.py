@@ -1,11 +1,11 @@
-"""A webhook that the test answers itself: review in, response out.
+"""A webhook server inside the test process: a function turns each review into a response.
 
-The API server asks it for admission and for conversion alike:
+It serves both admission and conversion webhooks:
 
-def deny(request):
+    def deny(request):
         return {"allowed": False, "status": {"message": "not today"}}
 
-with serving(deny) as client_config:  # {"url": ..., "caBundle": ...}
+    with serving(deny) as client_config:  # {"url": ..., "caBundle": ...}
         kube.create(WEBHOOKS, {..., "webhooks": [{"clientConfig": client_config, ...}]})
 
 The envelope and the request's uid are filled in. It listens on loopback, so the API server has to
@@ -35,7 +35,9 @@ HOST = "127.0.0.1"
 
 @contextlib.contextmanager
 def serving(answer: Callable[[Json], Json]) -> Iterator[Json]:
-    """Answers until the block ends; yields the `clientConfig` that leads here."""
+    """Serve `answer` as a webhook for the `with` block, and yield the `clientConfig` that reaches
+    it.
+    """
 
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
@@ -78,7 +80,7 @@ def serving(answer: Callable[[Json], Json]) -> Iterator[Json]:
 
 
 def _certificate() -> tuple[bytes, bytes]:
-    """A certificate that vouches for itself, and its key; both PEM."""
+    """Return a self-signed certificate and its key, both as PEM."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, HOST)])
     now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)

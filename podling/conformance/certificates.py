@@ -1,4 +1,4 @@
-"""Certificates that vouch for themselves, and requests for others; keys are new each time."""
+"""Helpers that create self-signed certificates and signing requests, each with a new key."""
 
 import datetime
 
@@ -19,7 +19,9 @@ def request(name: str = "") -> x509.CertificateSigningRequest:
 
 
 def authority(name: str) -> tuple[bytes, bytes]:
-    """A certificate, valid for the DNS name as well as for signing others, and its key; both PEM."""
+    """Return a self-signed CA certificate that is also valid for the DNS `name`, and its key, as
+    PEM.
+    """
     key = ec.generate_private_key(ec.SECP256R1())
     now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)
     certificate = (

@@ -1,4 +1,4 @@
-"""Pods that are run for what they say, servers that tell who answered, and pods that ask them."""
+"""Test pods: pods run for their output, echo servers, and client pods that query those servers."""
 
 import json
 import re
@@ -7,9 +7,10 @@ from podling.conformance.client import Client, Json, StatusError, eventually
 from podling.conformance.workloads import IMAGE, is_ready, pod
 
 AGNHOST = "registry.k8s.io/e2e-test-images/agnhost:2.53"
-"""An image with files, `/agnhost` among them, and with a command: without arguments it says
-`Paused` and stays, with `entrypoint-tester a b` it prints its whole command. A cluster that pulls
-nothing has to know it by other means.
+"""The upstream test image, which has its own files (`/agnhost`) and a default command.
+
+Without arguments it prints `Paused` and keeps running. With `entrypoint-tester a b` it prints its
+whole command line. A cluster that does not pull images must provide it some other way.
 """
 
 WHO = [
@@ -59,8 +60,8 @@ for _ in range(int(times)):
 
 
 def server(*ports: int, **fields: object) -> Json:
-    """A container that tells at each port, over HTTP and over UDP, which pod it is of and what it
-    was asked.
+    """Return a container that responds on each port, over HTTP and UDP, with its pod and the
+    request.
     """
     return {
         "name": "main",
@@ -73,7 +74,7 @@ def server(*ports: int, **fields: object) -> Json:
 
 
 def start(kube: Client, namespace: str, name: str, spec: Json, **metadata: object) -> Json:
-    """A pod that is ready."""
+    """Create a pod, wait until it is ready, and return it."""
     path = f"/api/v1/namespaces/{namespace}/pods"
     kube.create(path, {"metadata": {"name": name, **metadata}, "spec": spec})
 
@@ -96,7 +97,7 @@ def log(kube: Client, namespace: str, name: str, **query: object) -> str:
 def finish(
     kube: Client, namespace: str, spec: Json, phase: str = "Succeeded", **metadata: object
 ) -> Json:
-    """Runs a pod once, to its end."""
+    """Run a pod once, wait until it reaches `phase`, and return it."""
     path = f"/api/v1/namespaces/{namespace}/pods"
     body = {
         "metadata": {"generateName": "once-", **metadata},
@@ -115,19 +116,23 @@ def finish(
 
 
 def output(kube: Client, namespace: str, *containers: Json, **spec: object) -> str:
-    """What a pod says until it has succeeded: output(kube, namespace, container("env"))."""
+    """Run a pod until it succeeds and return its log: `output(kube, namespace,
+    container("env"))`.
+    """
     ended = finish(kube, namespace, pod(*containers, **spec))
     return log(kube, namespace, ended["metadata"]["name"], container=containers[0]["name"])
 
 
 def ask(kube: Client, namespace: str, url: str, times: int = 1, **spec: object) -> list[Json]:
-    """The answers that one pod gets from a `server` at http://host:port/path or udp://host:port."""
+    """Query a `server` from a pod and return the responses. `url` is http://host:port/path or
+    udp://....
+    """
     asker = {"name": "main", "image": IMAGE, "command": ["python3", "-c", ASK, url, str(times)]}
     return [json.loads(line) for line in output(kube, namespace, asker, **spec).splitlines()]
 
 
 def answers(kube: Client, namespace: str, url: str, *names: str, **spec: object) -> None:
-    """Waits until all of these pods, and no others, answer there."""
+    """Wait until exactly the pods `names` respond at `url`."""
     times = 1 if len(names) == 1 else 10 * len(names)
     eventually(
         lambda: (

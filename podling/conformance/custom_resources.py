@@ -1,7 +1,7 @@
-"""Kinds that a test defines for itself: served before the test goes on, and removed afterwards.
+"""CRDs that a test defines for itself. They are served before it continues and removed afterwards.
 
 with defined(kube, version("v1"), version("v2", schema)) as things:
-    kube.create(things.path(), things.new("a", colour="red"))
+    kube.create(things.path(), things.new("a", color="red"))
 """
 
 import contextlib
@@ -26,8 +26,8 @@ def version(name: str = "v1", schema: Json = ANYTHING, **fields: object) -> Json
 
 
 def definition(*versions: Json, **spec: object) -> Json:
-    """The body of a definition with a name, and unless given a group, of its own. The first version
-    is stored.
+    """Return a CRD with a unique name and, by default, a unique group. Its first version is
+    stored.
     """
     word = f"thing{uuid.uuid4().hex[:8]}"
     spec = {
@@ -43,7 +43,7 @@ def definition(*versions: Json, **spec: object) -> Json:
 
 
 class Defined:
-    """A kind that a definition added: where its objects are, and how they look."""
+    """A kind added by a CRD, with helpers for its API paths and object bodies."""
 
     def __init__(self, crd: Json) -> None:
         self.crd = f"{CRDS}/{crd['metadata']['name']}"
@@ -57,12 +57,14 @@ class Defined:
         return f"/apis/{self.group}/{version or self.versions[0]}/{within}{self.plural}"
 
     def new(self, name: str, version: str = "", **fields: object) -> Json:
-        """An object's body."""
+        """Return the body of a new object of this kind."""
         api = f"{self.group}/{version or self.versions[0]}"
         return {"apiVersion": api, "kind": self.kind, "metadata": {"name": name}, **fields}
 
     def is_served(self, kube: Client, version: str) -> bool:
-        """Discovered, and ready to be watched; until then a watch is refused."""
+        """Return whether this version is in discovery. Raises StatusError until it can be
+        watched.
+        """
         listed = kube.get(f"/apis/{self.group}/{version}")["resources"]
         with kube.watch(self.path(version)):
             return any(one["name"] == self.plural for one in listed)
@@ -70,7 +72,9 @@ class Defined:
 
 @contextlib.contextmanager
 def defined(kube: Client, *versions: Json, **spec: object) -> Iterator[Defined]:
-    """Defines a kind and waits until every version of it is served."""
+    """Create a CRD, wait until all its versions are served, and delete it after the `with`
+    block.
+    """
     things = Defined(kube.create(CRDS, definition(*versions, **spec)))
     try:
         for one in things.versions:

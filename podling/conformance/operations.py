@@ -1,4 +1,4 @@
-"""What every stable resource must support: all verbs, every kind of patch, and its status."""
+"""Checks of what every stable resource must support: all verbs, all patch types, and its status."""
 
 import re
 import uuid
@@ -15,10 +15,10 @@ def check_operations(
     change: Callable[[str], Json],
     status: Callable[[str], Json] | None = None,
 ) -> None:
-    """Takes an object of the collection through its life.
+    """Run an object of `collection` through every API operation.
 
-    `change` puts a word somewhere into the object, as a merge patch:
-    {"metadata": {"labels": {"a": word}}}. `status` does the same to its status.
+    `change` returns a merge patch that puts a word into the object, such as `{"metadata":
+    {"labels": {"a": word}}}`. `status` does the same for its status.
     """
     everywhere = re.sub("/namespaces/[^/]+", "", collection)
     group_version, resource = everywhere.rsplit("/", 1)
@@ -76,7 +76,7 @@ def check_operations(
 
 
 def merge(found: Json, change: Json) -> None:
-    """A merge patch, applied here."""
+    """Apply a merge patch to `found` locally, in place."""
     for key, value in change.items():
         if isinstance(value, dict):
             merge(found.setdefault(key, {}), value)
@@ -85,7 +85,7 @@ def merge(found: Json, change: Json) -> None:
 
 
 def additions(change: Json, at: str = "") -> Iterator[Json]:
-    """A merge patch as a JSON patch."""
+    """Convert a merge patch into JSON patch operations."""
     for key, value in change.items():
         pointer = f"{at}/{key.replace('~', '~0').replace('/', '~1')}"
         if isinstance(value, dict):
@@ -95,7 +95,7 @@ def additions(change: Json, at: str = "") -> Iterator[Json]:
 
 
 def contains(found: object, wanted: object) -> bool:
-    """Whether all that is wanted is there; more may be."""
+    """Return whether `found` recursively contains everything in `wanted`. It may contain more."""
     if isinstance(wanted, dict):
         return isinstance(found, dict) and all(
             contains(found.get(key), value) for key, value in wanted.items()

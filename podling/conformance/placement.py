@@ -1,6 +1,4 @@
-"""What scheduling tests share: nodes, a resource of the test's own on them, and pods that are
-placed or not.
-"""
+"""Helpers for scheduling tests: nodes, a test-only extended resource, and (un)schedulable pods."""
 
 import contextlib
 import uuid
@@ -11,7 +9,7 @@ from podling.conformance.workloads import condition, container, is_ready, pod
 
 
 def nodes(kube: Client) -> list[str]:
-    """Those that take any pod."""
+    """Return the names of the nodes that are ready, schedulable and untainted."""
     return [
         node["metadata"]["name"]
         for node in kube.get("/api/v1/nodes")["items"]
@@ -23,8 +21,9 @@ def nodes(kube: Client) -> list[str]:
 
 @contextlib.contextmanager
 def resource(kube: Client, amount: int, *names: str) -> Iterator[str]:
-    """So much of a resource that only this test knows of, on each of the nodes. No other test is in
-    the way.
+    """Add `amount` of a uniquely named extended resource to each node, and yield its name.
+
+    No other test competes for it.
     """
     name = f"example.com/{uuid.uuid4().hex[:8]}"
 
@@ -41,12 +40,12 @@ def resource(kube: Client, amount: int, *names: str) -> Iterator[str]:
 
 
 def taking(resources: Json, **spec: object) -> Json:
-    """The spec of a pod that asks for them, whole: taking({"cpu": "1"}, nodeSelector=...)."""
+    """Return a pod spec with `resources` as requests and limits: `taking({"cpu": "1"})`."""
     return pod(container(resources={"requests": resources, "limits": resources}), **spec)
 
 
 def on(node: str) -> Json:
-    """In a pod's spec: no other node will do."""
+    """Return pod spec fields with a node affinity that requires `node`."""
     field = {"key": "metadata.name", "operator": "In", "values": [node]}
     required = {"nodeSelectorTerms": [{"matchFields": [field]}]}
     return {

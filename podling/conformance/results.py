@@ -1,4 +1,6 @@
-"""What a run came to: a table by SIG and level, and the tests that failed under upstream's names."""
+"""The report of a conformance run: a table by SIG and level, and failures by their upstream
+name.
+"""
 
 import re
 from collections import Counter
@@ -8,12 +10,14 @@ from typing import Any, Final
 import pytest
 
 LEVELS: Final = "ACSPWRN"
-"""What a test needs of a cluster, from the least: docs/reference/conformance.md."""
+"""The levels of what a test needs from a cluster, lowest first. See
+docs/reference/conformance.md.
+"""
 TOTAL: Final = "total"
 
 
 def traits(item: pytest.Item) -> dict[str, str]:
-    """The upstream test that `item` answers to, its SIG and its level."""
+    """Return the upstream test name, the SIG and the level of a test."""
     mark = item.get_closest_marker("upstream")
     if mark is None:
         raise pytest.UsageError(f"{item.nodeid} names no upstream test")
@@ -23,7 +27,9 @@ def traits(item: pytest.Item) -> dict[str, str]:
 
 
 def summary(reports: Mapping[str, Sequence[pytest.TestReport]]) -> Iterator[str]:
-    """The lines for reports by their outcome; a test whose set-up or end fails has failed."""
+    """Yield the summary lines for pytest's reports. A setup or teardown error counts as a
+    failure.
+    """
     failed = {report.nodeid: report for report in [*reports["failed"], *reports["error"]]}
     passed = {report.nodeid: report for report in reports["passed"]}
     if not failed and not passed:
@@ -38,7 +44,7 @@ def summary(reports: Mapping[str, Sequence[pytest.TestReport]]) -> Iterator[str]
 
 
 def table(outcomes: Iterable[tuple[str, str, bool]]) -> list[str]:
-    """Of each SIG and level how many passed: `38/41`."""
+    """Return the lines of a table of passed and total tests (`38/41`) by SIG and level."""
     run: Counter[tuple[str, str]] = Counter()
     passed: Counter[tuple[str, str]] = Counter()
     for sig, level, success in outcomes:
@@ -65,7 +71,7 @@ def _traits(report: pytest.TestReport) -> dict[str, Any]:
 
 
 def _reason(report: pytest.TestReport) -> str:
-    """The first line of what went wrong."""
+    """Return the first line of a failed test's error message."""
     crash = getattr(report.longrepr, "reprcrash", None)
     text = crash.message if crash else report.longreprtext
     return text.strip().partition("\n")[0][:300]

@@ -1,9 +1,9 @@
-"""Services, and where they lead."""
+"""Helpers that build Services and read their endpoints."""
 
 from podling.conformance.client import Client, Json
 
 Found = set[tuple[str, int]]
-"""Addresses with their ports."""
+"""A set of endpoints as (address, port) pairs."""
 
 
 def services(namespace: str) -> str:
@@ -13,7 +13,7 @@ def services(namespace: str) -> str:
 def service(
     name: str, selector: Json | None = None, target: int | str = 8080, **spec: object
 ) -> Json:
-    """Serves at port 8000; without a selector, whatever the test says."""
+    """Return a Service on port 8000. Without a selector, the test must supply its endpoints."""
     ports = [{"name": "web", "port": 8000, "targetPort": target}]
     return {
         "metadata": {"name": name},
@@ -22,7 +22,7 @@ def service(
 
 
 def endpoints(kube: Client, namespace: str, name: str) -> Found:
-    """What the Endpoints of a service say. They have to be there."""
+    """Return the addresses and ports in a Service's Endpoints object, which must exist."""
     found = kube.get(f"/api/v1/namespaces/{namespace}/endpoints/{name}")
     return {
         (address["ip"], port["port"])
@@ -39,7 +39,9 @@ def slices_of(kube: Client, namespace: str, name: str) -> list[Json]:
 
 
 def in_slices(kube: Client, namespace: str, name: str) -> Found:
-    """What the EndpointSlices of a service say. There has to be one."""
+    """Return the addresses and ports in a Service's EndpointSlices. At least one slice must
+    exist.
+    """
     found = slices_of(kube, namespace, name)
     assert found, f"no EndpointSlice for {name}"
     return {

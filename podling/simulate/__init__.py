@@ -1,5 +1,6 @@
-"""The simulated world: what components are handed instead of disks, sockets and processes.
+"""Simulated disks, sockets and processes, which components receive in place of the real ones.
 
-Everything here stands behind an interface that a real thing has too, and passes the same contract
-suite. It ships, because users simulate as well; of a real cluster only hollow nodes use it.
+Each class here implements the same interface as its real counterpart and passes the same contract
+test suite. The package is shipped because users run simulations too. In a real cluster, only hollow
+nodes use it.
 """

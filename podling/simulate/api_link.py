@@ -1,4 +1,4 @@
-"""A `Transport` around another, with the faults of a connection to an API server."""
+"""A `Transport` wrapper that injects the faults of a connection to an API server."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -14,30 +14,36 @@ from podling.kube.client.transport import (
 
 
 class ApiLink:
-    """Passes everything on until an attribute or a method says otherwise."""
+    """Forwards all requests unchanged until a fault is injected through an attribute or a
+    method.
+    """
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._streams: dict[_LinkedStream, None] = {}
         self.down = False
-        """New requests are refused; open watches go on."""
+        """If true, new requests are refused. Open watches continue."""
         self.answer_delay = 0.0
-        """Seconds for which a response is under way: it may be older than the next event."""
+        """Seconds by which each response is delayed, so a response may be older than the next watch
+        event.
+        """
         self.watch_delay: Callable[[], float] = lambda: 0.0
-        """Seconds for which the next piece of a watch is under way; pieces keep their order."""
+        """Returns the seconds by which the next chunk of a watch is delayed. Chunks keep their
+        order.
+        """
 
     @property
     def watches(self) -> int:
-        """How many are open."""
+        """The number of open watches."""
         return len(self._streams)
 
     def break_watches(self) -> None:
-        """Every open watch loses its connection, and what was under way on it."""
+        """Break the connection of every open watch, dropping the data in flight."""
         for stream in tuple(self._streams):
             stream.cut(TransportError("connection lost"))
 
     def end_watches(self) -> None:
-        """Every open watch ends without an error, as by its timeout."""
+        """End every open watch without an error, as if it had timed out."""
         for stream in tuple(self._streams):
             stream.cut(None)
 
@@ -64,7 +70,7 @@ class ApiLink:
 
 
 class _LinkedStream:
-    """An `HttpStream` that delays another, and can be cut."""
+    """An `HttpStream` that delays the chunks of another stream and can be disconnected."""
 
     def __init__(
         self, source: HttpStream, link: ApiLink, streams: "dict[_LinkedStream, None]"
@@ -75,7 +81,7 @@ class _LinkedStream:
         self._streams = streams
         self._loop = asyncio.get_running_loop()
         self._pieces: asyncio.Queue[tuple[float, bytes] | None] = asyncio.Queue()
-        """Each with the time of its arrival; None at the end."""
+        """Queued chunks, each with its arrival time. None marks the end of the stream."""
         self._error: TransportError | None = None
         self._tasks = TaskSet("api-link")
         self._tasks.spawn(self._read(), name="read")

@@ -44,7 +44,7 @@ KEY = ec.generate_private_key(ec.SECP256R1())
 TOKEN_KEY = KEY.private_bytes(
     serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
 )
-"""Signs the tokens of service accounts."""
+"""The private key, as PEM, that signs service account tokens."""
 
 STANDALONE = ApiCoreConfig(
     podling_version=__version__,
@@ -52,11 +52,15 @@ STANDALONE = ApiCoreConfig(
     authentication=AuthenticationConfig(ServiceAccountConfig(TOKEN_KEY)),
     disabled_plugins=frozenset({"ServiceAccount", "Priority"}),
 )
-"""For a server without controllers: a pod needs neither a ServiceAccount nor a PriorityClass."""
+"""Configuration for an API server without controllers: pods need no ServiceAccount or
+PriorityClass.
+"""
 
 
 class MemoryApiServer(ApiLink):
-    """An API server, and an administrator's `Transport` to it for any number of clients."""
+    """An in-memory API server that is also an admin `Transport` to itself, for any number of
+    clients.
+    """
 
     def __init__(
         self,
@@ -67,7 +71,7 @@ class MemoryApiServer(ApiLink):
         storage: Storage | None = None,
         rng: Random | None = None,
     ) -> None:
-        """`storage`: one that other servers share. Kubelets cannot be reached."""
+        """Pass `storage` to share it with other servers. This server cannot reach kubelets."""
         self._ids = ids
         self._storage = storage or MemoryStorage()
         dependencies = ApiCoreDependencies(
@@ -84,7 +88,7 @@ class MemoryApiServer(ApiLink):
         super().__init__(self.transport(ADMIN))
 
     async def start(self) -> None:
-        """Returns when the objects that a new cluster begins with exist."""
+        """Start the server and wait until the initial objects of a new cluster exist."""
         await self.core.start()
         await self.core.ready()
 
@@ -101,18 +105,22 @@ class MemoryApiServer(ApiLink):
         await self.core.stop()
 
     def transport(self, user: User) -> Transport:
-        """A connection without faults, authenticated as `user`."""
+        """Return a fault-free connection that is authenticated as `user`."""
         self._transports.append(InProcessTransport(self.core.handler.handle, user))
         return self._transports[-1]
 
     def compact(self) -> None:
-        """Forget the history: a watch can no longer begin before the present revision."""
+        """Discard the watch history, so that a watch can no longer start before the current
+        revision.
+        """
         for resource in self.core.catalogue:
             if resource.is_stored:
                 self.core.cache.of(resource).forgotten = self.core.cache.revision
 
     async def store(self, kind: Kind, obj: Object) -> None:
-        """Create `obj` without defaults or validation, as another version might have stored it."""
+        """Write `obj` straight to storage without defaulting or validation, as another version
+        might have.
+        """
         key = self.core.catalogue.of(kind).storage_key(meta.namespace(obj), meta.name(obj))
         metadata = {"uid": self._ids(), **meta.metadata(obj)}
         typed = {"apiVersion": kind.api_version, "kind": kind.kind, **obj, "metadata": metadata}

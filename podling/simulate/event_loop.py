@@ -1,14 +1,14 @@
-"""Event loops on virtual time: many processes in one, and an hour of them in seconds.
+"""Event loops on virtual time, which simulate many processes in one and an hour in seconds.
 
-`VirtualTime` is the one true time. It hands out an event loop for each simulated process, and runs
-what is due on any of them, one callback after another, always in the same order. When nothing is
-left to be done now, time jumps to the next timer. There are no threads, sockets or signals here,
-and nothing waits.
+`VirtualTime` keeps the true time of the simulation. It creates an event loop for each simulated
+process and runs the due callbacks of all loops one after another, always in the same order. When
+nothing is ready, time jumps to the next timer. There are no threads, sockets or signals, and
+nothing really waits.
 
-Each loop has a clock of its own, which may run fast or slow against true time and begins anywhere,
-as the monotonic clocks of machines do. A loop that is paused does nothing until it is resumed, and
-then everything that became due meanwhile, as a process that was stopped by SIGSTOP. A loop that is
-killed never does anything again: its tasks stay where they are, no `finally` runs.
+Each loop has its own clock, which has an arbitrary origin and may run faster or slower than true
+time, like the monotonic clock of a machine. A paused loop does nothing until it is resumed, and
+then runs everything that became due, like a process stopped by SIGSTOP. A killed loop never runs
+again: its tasks stay where they are and no `finally` block runs.
 """
 
 import asyncio
@@ -23,35 +23,39 @@ T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 STALL = 200_000
-"""Callbacks without any time passing after which a simulation is said to be stuck."""
+"""The number of callbacks without time advancing after which a simulation counts as stuck."""
 
 #: Called for an uncaught exception: the process, and what happened.
 OnError = Callable[[str, BaseException | None, str], None]
 
 
 class Stuck(Exception):
-    """The same instant never ends, or nothing is left that could happen."""
+    """The simulation cannot progress: callbacks run endlessly at one instant, or no timer is
+    left.
+    """
 
 
 class VirtualTime:
-    """True time, and the order of everything that happens."""
+    """The true time of a simulation and the scheduler of all its event loops."""
 
     def __init__(self, on_error: OnError) -> None:
         self.now = 0.0
-        """Seconds since the beginning."""
+        """Seconds since the simulation began."""
         self._on_error = on_error
         self._ready: deque[tuple[VirtualLoop, asyncio.Handle]] = deque()
         self._timers: list[tuple[float, int, VirtualLoop, asyncio.TimerHandle]] = []
         self._sequence = 0
         self.callbacks = 0
-        """That have run so far."""
+        """The number of callbacks that have run so far."""
         self._moved_at = 0
-        """How many had run when time moved last."""
+        """The value of `callbacks` when time last advanced."""
         self._loops: list[VirtualLoop] = []
 
     def new_loop(self, name: str, *, rate: float = 1.0, origin: float = 0.0) -> "VirtualLoop":
-        """The event loop of a new process, whose clock shows `origin` now and runs `rate` times
-        as fast as true time."""
+        """Create the event loop of a new simulated process.
+
+        Its clock starts at `origin` and runs `rate` times as fast as true time.
+        """
         # What is missing of the interface would reach outside.
         loop = VirtualLoop(self, name, rate, origin)  # type: ignore[abstract]
         self._loops.append(loop)
@@ -60,9 +64,9 @@ class VirtualTime:
     def run_until(
         self, done: Callable[[], bool], after_each: "Callable[[VirtualLoop], None]"
     ) -> None:
-        """Run until `done`, which is asked after each callback; `after_each` is given its process.
+        """Run callbacks until `done()` is true. After each one, call `after_each` with its loop.
 
-        Raises Stuck, and whatever the two raise.
+        Raises Stuck, or whatever the two functions raise.
         """
         if asyncio._get_running_loop() is not None:
             raise RuntimeError("a simulation cannot run inside another event loop")
@@ -76,7 +80,7 @@ class VirtualTime:
             asyncio._set_running_loop(None)
 
     def close(self) -> None:
-        """Let go of all that was under way, in silence."""
+        """Silently discard all pending callbacks, timers and tasks."""
         self._ready.clear()
         self._timers.clear()
         for loop in self._loops:
@@ -101,7 +105,9 @@ class VirtualTime:
         return loop
 
     def _advance(self) -> None:
-        """To the next timer; all that are due then become ready in their order."""
+        """Advance time to the next timer and mark all timers due at that time as ready, in
+        order.
+        """
         timers = self._timers
         if not timers:
             raise Stuck("nothing is left that could happen")
@@ -119,7 +125,7 @@ class VirtualTime:
 
 
 class VirtualLoop(asyncio.AbstractEventLoop):
-    """The event loop of one simulated process. What would reach outside is not there."""
+    """The event loop of one simulated process. It has none of the methods that do real I/O."""
 
     def __init__(self, time: VirtualTime, name: str, rate: float, origin: float) -> None:
         self.name = name
@@ -137,7 +143,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     # The process.
 
     def set_rate(self, rate: float) -> None:
-        """The clock runs `rate` times as fast as true time from now on."""
+        """Make this loop's clock run `rate` times as fast as true time from now on."""
         self._origin, self._since, self._rate = self.time(), self._time.now, rate
 
     def pause(self) -> None:
@@ -150,12 +156,14 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._parked.clear()
 
     def after(self, callbacks: int, action: Callable[[], None] | None) -> None:
-        """Call `action` when so many more callbacks have run here: in the middle of things. None:
-        not after all."""
+        """Call `action` after `callbacks` more callbacks have run on this loop. None cancels it.
+
+        This injects a fault in the middle of an operation.
+        """
         self._fuse = None if action is None else (callbacks, action)
 
     def kill(self) -> None:
-        """Nothing happens here any more."""
+        """Stop this loop permanently, like a killed process."""
         self._dead = True
         self._parked.clear()
 
@@ -164,14 +172,14 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return self._dead
 
     def true_time(self, when: float) -> float:
-        """When this loop's clock shows `when`, or just after."""
+        """Return the true time at which this loop's clock shows `when`, rounded up."""
         true = self._since + (when - self._origin) / self._rate
         while self._shows(true) < when:
             true = math.nextafter(true, math.inf)
         return true
 
     def run(self, handle: asyncio.Handle) -> None:
-        """Called by `VirtualTime` when it is the handle's turn."""
+        """Run one callback, unless this loop is paused or dead. Called by `VirtualTime`."""
         if self._dead or handle.cancelled():
             return
         if self._paused:
@@ -184,7 +192,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             self._burn(self._fuse)
 
     def discard(self) -> None:
-        """Forget every task; whatever its coroutine does about that is of no interest."""
+        """Kill this loop and close its tasks' coroutines, ignoring how they react."""
         self.kill()
         tasks, self._tasks = self._tasks, []
         for task in tasks:
@@ -258,7 +266,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def run_in_executor(
         self, executor: object, func: Callable[[*Ts], T], *args: *Ts
     ) -> "asyncio.Future[T]":
-        """Without a thread: the function runs on this loop, and takes no time."""
+        """Run `func` on this loop instead of in a thread. It takes no virtual time."""
 
         async def call() -> T:
             return func(*args)
@@ -279,7 +287,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             self._time.report(self.name, context.get("exception"), str(context.get("message")))
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """Part of the interface; a cancelled timer is passed over when its time comes."""
+        """Do nothing. asyncio requires this method, but canceled timers are simply skipped when
+        due.
+        """
 
     def _burn(self, fuse: tuple[int, Callable[[], None]]) -> None:
         left, action = fuse

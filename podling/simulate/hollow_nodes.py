@@ -1,7 +1,7 @@
-"""Thousands of nodes in one process: the real kubelet, each on a runtime in memory.
+"""Hollow nodes: thousands of real kubelets in one process, each on an in-memory runtime.
 
-Their pods are admitted, started, reported and deleted as on any node, but nothing runs. All
-kubelets share one client, and one watch of each kind.
+Their pods are admitted, started, reported and deleted as on any node, but nothing really runs. All
+kubelets share one client and one watch per kind.
 """
 
 import asyncio
@@ -29,29 +29,33 @@ from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.runtime import Context, MemoryRuntime
 
 NETWORK: Final = IPv4Address("240.0.0.0")
-"""Node N has the Nth /24 from here. The block is reserved (RFC 1112): no host answers in it."""
+"""Start of the pod addresses: node N gets the Nth /24. The block is reserved (RFC 1112) and
+unused.
+"""
 CAPACITY: Final = {"cpu": "32", "memory": "256Gi", "ephemeral-storage": "1Ti"}
 RENEWALS_PER_SECOND: Final = 50
-"""Of all leases together, at most: the more nodes there are, the longer each lease lasts."""
+"""Maximum rate of lease renewals of all nodes together. With more nodes, each lease lasts
+longer.
+"""
 STARTING: Final = 32
-"""Nodes that register at a time."""
+"""The number of nodes that register concurrently."""
 NOWHERE: Final = Path("/nonexistent")
-"""For the paths of a kubelet's configuration, which a hollow one does not use."""
+"""Placeholder for the paths in a kubelet's configuration, which a hollow kubelet does not use."""
 
 
 @dataclass(frozen=True, slots=True)
 class HollowNodesConfig:
-    """Times in seconds."""
+    """Configuration of a set of hollow nodes. Times are in seconds."""
 
     names: tuple[str, ...]
     label: str
     """Each node has this label, with the value `true`."""
     lease_renew_interval: float = 10.0
-    """The shortest; see RENEWALS_PER_SECOND."""
+    """The minimum interval between lease renewals. RENEWALS_PER_SECOND may lengthen it."""
 
 
 def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
-    """One for each node."""
+    """Yield the kubelet configuration of each hollow node."""
     interval = max(config.lease_renew_interval, len(config.names) / RENEWALS_PER_SECOND)
     rarely = 300 * interval
     for number, name in enumerate(config.names, 1):
@@ -83,7 +87,7 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
 
 
 class _HollowRuntime(MemoryRuntime):
-    """Containers that are meant to complete do so as soon as they have started."""
+    """An in-memory runtime whose run-to-completion containers exit as soon as they have started."""
 
     def __init__(self, clock: WallClock, pod_cidr: str, pods: Informer) -> None:
         super().__init__(clock, pod_cidr=pod_cidr)
@@ -109,7 +113,7 @@ def _completes(spec: Object, name: str) -> bool:
 
 
 class HollowNodes:
-    """A component. `start` returns immediately: the nodes wait for an API server."""
+    """The component that runs the hollow nodes. `start` does not wait for an API server."""
 
     name = "hollow-nodes"
 
@@ -134,7 +138,9 @@ class HollowNodes:
         self.ready = asyncio.Event()
         """Set when every node is Ready."""
         self.runtimes: dict[str, MemoryRuntime] = {}
-        """By the name of the node: to make containers exit, or calls fail."""
+        """The runtime of each node by node name, which tests use to make containers exit or calls
+        fail.
+        """
 
     async def start(self) -> None:
         await self._informers.start()
@@ -172,7 +178,7 @@ class HollowNodes:
             await self._wait_reported(config.node_name)
 
     async def _wait_reported(self, name: str) -> None:
-        """Until the API has the node as Ready."""
+        """Wait until the API server reports the node as Ready."""
         node = self._informers.informer(kinds.NODE, field_selector=f"metadata.name={name}")
         changed = asyncio.Event()
         with contextlib.ExitStack() as stack:

@@ -27,23 +27,23 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 
 WATCH_BACKLOG_MAX = 100_000
-"""Events that a watch may fall behind before it is ended."""
+"""The number of events that a watch may fall behind before it is terminated."""
 
 _mod_revision = attrgetter("mod_revision")
 
 
 class MemoryStorage:
-    """Implements the API server's `Storage`; leases run on the loop's clock.
+    """Implements the API server's `Storage` in memory. Leases expire by the event loop's clock.
 
-    `fail_next` makes a call fail on purpose, which is how a simulation shows its users a store that
-    has lost its quorum or that leaves the outcome of a write open.
+    `fail_next` makes a call fail on purpose, to simulate a store that has lost its quorum or a
+    write whose outcome is unknown.
     """
 
     def __init__(self, watch_backlog_max: int = WATCH_BACKLOG_MAX) -> None:
         self._revision = 1
         self._compacted = 0
         self._versions: SortedDict = SortedDict()
-        """Key -> its versions in order of revision. A deletion is one with `version` 0."""
+        """The versions of each key, in revision order. A deletion is an entry with `version` 0."""
         self._log: list[Event] = []
         """Every event after `_compacted`."""
         self._watches: dict[MemoryWatch, None] = {}
@@ -53,7 +53,9 @@ class MemoryStorage:
         self._faults: deque[tuple[StorageError, bool]] = deque()
 
     def fail_next(self, error: StorageError, *, applied: bool = False) -> None:
-        """Make the next call raise `error`; with `applied`, a write has happened nevertheless."""
+        """Make the next call raise `error`. With `applied`, a write takes effect despite the
+        error.
+        """
         self._faults.append((error, applied))
 
     async def get(self, key: bytes) -> GetResult:
@@ -144,7 +146,7 @@ class MemoryStorage:
             self._compact_key(key, revision)
 
     def drop_watches(self, error: StorageError) -> None:
-        """End every watch with `error`, as a store does that goes away."""
+        """End every watch with `error`, as happens when a store becomes unavailable."""
         for watch in list(self._watches):
             watch.end(error)
 

@@ -1,15 +1,15 @@
-"""A container runtime in memory behind the real CRI: sandboxes and containers that are only said.
+"""An in-memory container runtime that serves the real CRI but only pretends to run containers.
 
     runtime = MemoryRuntime(wall_clock)
     await runtime.start(socket)
     ...
-    runtime.exit("web", "app", code=1)       what a process would do
-    runtime.say("web", "app", "hello")       a line in its log
+    runtime.exit("web", "app", code=1)       the container's process exits
+    runtime.say("web", "app", "hello")       it writes a line to its log
     runtime.refuse("CreateContainer", grpc.StatusCode.INTERNAL, "disk full")
 
-A container runs until `exit` is called. StopContainer ends it at once with 143 or, if it is named
-`stubborn`, with 137 when the grace period is over. What a kubelet needs of a runtime is promised
-here as by the real one, and one contract suite holds both to it.
+A container runs until `exit` is called. StopContainer ends it immediately with code 143 or, if its
+name is in `stubborn`, with code 137 after the grace period. This runtime gives the kubelet the same
+guarantees as the real one, and one contract test suite checks both.
 """
 
 import asyncio
@@ -31,12 +31,12 @@ from podling.node.cripb import api_pb2_grpc
 
 Context = grpc.aio.ServicerContext[Any, Any]
 EVENTS = 10_000
-"""Events that may wait for one slow reader before it is cut off."""
+"""The number of events that may be queued for a slow reader before it is disconnected."""
 
 
 @dataclass(slots=True)
 class MemoryContainer:
-    """One container: what was asked for and what is said of it."""
+    """A simulated container: its requested configuration and its reported status."""
 
     id: str
     config: cri.ContainerConfig
@@ -55,7 +55,9 @@ class MemorySandbox:
 
 
 class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServiceServicer):
-    """Both CRI services and the verbs of a test."""
+    """Implements the CRI runtime and image services in memory, with methods for tests to control
+    it.
+    """
 
     def __init__(self, clock: WallClock, *, pod_cidr: str = "127.9.64.0/24") -> None:
         self._clock = clock
@@ -68,21 +70,21 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         self._refusals: dict[str, tuple[grpc.StatusCode, str]] = {}
         self.sandboxes: dict[str, MemorySandbox] = {}
         self.calls: Counter[str] = Counter()
-        """How often each call was made."""
+        """The number of calls of each CRI method."""
         self.absent_images: set[str] = set()
         """Images that cannot be pulled; all others are present."""
         self.stubborn: set[str] = set()
         """Names of containers that ignore SIGTERM."""
         self.capabilities = "{}"
         self.trouble = ""
-        """Why it does not work; empty if it does."""
+        """The reason why the runtime reports itself as not working. Empty if it is healthy."""
         self.pod_cidr = ""
-        """What UpdateRuntimeConfig said last."""
+        """The pod CIDR from the latest UpdateRuntimeConfig call."""
         self.execute: Callable[[str, list[str]], tuple[int, str]] = lambda name, command: (0, "")
         """Answers ExecSync: (container name, command) -> (exit code, output)."""
 
     async def start(self, socket: str) -> None:
-        """Serve at this path."""
+        """Serve the CRI on the Unix socket at this path."""
         self._server = grpc.aio.server()
         api_pb2_grpc.add_RuntimeServiceServicer_to_server(self, self._server)
         api_pb2_grpc.add_ImageServiceServicer_to_server(self, self._server)
@@ -90,7 +92,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         await self._server.start()
 
     async def stop(self) -> None:
-        """Stop serving; what runs goes on running, and `start` serves it again."""
+        """Stop serving. Containers keep running, and `start` makes them available again."""
         if self._server is not None:
             await self._server.stop(None)
             self._server = None
@@ -121,12 +123,12 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         )
 
     def exit(self, pod: str, name: str, code: int = 0, *, notify: bool = True) -> None:
-        """The newest container of that name ends by itself; without `notify` its event is late."""
+        """Make the newest container of that name exit. Without `notify`, its event is delayed."""
         container = self.container(pod, name)
         self._end(self._sandbox_of(container.id), container, code, notify=notify)
 
     def say(self, pod: str, name: str, text: str) -> None:
-        """The container writes a line to its standard output."""
+        """Write a line to the container's log, as if the container had printed it to stdout."""
         container = self.container(pod, name)
         moment = datetime.fromtimestamp(self._clock(), UTC)
         stamp = f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond:06d}000Z"
@@ -136,12 +138,14 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             log.write(f"{stamp} stdout F {text}\n")
 
     def lose_sandbox(self, pod: str) -> None:
-        """The newest sandbox of the pod breaks, with all that runs in it."""
+        """Stop the pod's newest sandbox and kill all its containers, as if the sandbox had
+        crashed.
+        """
         found = [s for s in self.sandboxes.values() if s.config.metadata.name == pod]
         self._stop_sandbox(max(found, key=lambda sandbox: sandbox.config.metadata.attempt), 137)
 
     def refuse(self, call: str, code: grpc.StatusCode, text: str) -> None:
-        """Every call of this name fails until `allow`."""
+        """Make every call of this CRI method fail until `allow` is called."""
         self._refusals[call] = (code, text)
 
     def allow(self, call: str) -> None:
@@ -400,7 +404,9 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         raise AssertionError("abort does not return")
 
     async def _allocate_address(self, context: Context) -> str:
-        """The next free one, round robin; the first of the network is the node's."""
+        """Allocate the next free pod IP, round robin. The network's first address belongs to the
+        node.
+        """
         taken = {sandbox.status.network.ip for sandbox in self.sandboxes.values()}
         hosts = self._network.num_addresses - 3
         for _ in range(hosts):
@@ -447,7 +453,9 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
             reader.put_nowait(event)
 
     def _now(self) -> int:
-        """Nanoseconds since the epoch. They rise with each call, unless the clock is set back."""
+        """Return nanoseconds since the epoch. The value rises with each call unless the clock is
+        set back.
+        """
         now = int(self._clock() * 1e9)
         stood_still = 0 <= self._last_time - now < 10**9
         self._last_time = self._last_time + 1 if stood_still else now

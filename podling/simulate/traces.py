@@ -1,11 +1,11 @@
-"""What happened in a run, a line each, in order. The same schedule gives the same lines."""
+"""The trace of a run: one line per event, in order. The same schedule gives the same lines."""
 
 from collections import Counter
 from collections.abc import Callable
 
 
 class Violation(AssertionError):
-    """Something that must always hold does not."""
+    """An invariant was violated."""
 
     def __init__(self, invariant: str, text: str) -> None:
         super().__init__(f"{invariant}: {text}")
@@ -13,7 +13,7 @@ class Violation(AssertionError):
 
 
 class Trace:
-    """The lines of one run, how often things happened, and the first that must not."""
+    """The trace lines of one run, with event counts and the first violation."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
@@ -26,7 +26,7 @@ class Trace:
         self.lines.append(f"{self._now():.6f} {kind} {text}".rstrip())
 
     def fail(self, invariant: str, text: str) -> None:
-        """Remember that `invariant` was violated; the run ends before anything else happens."""
+        """Record that `invariant` was violated. The run ends before anything else happens."""
         self.note("violation", f"{invariant}: {text}")
         if self.violation is None:
             self.violation = Violation(invariant, text)

@@ -1,1 +1,1 @@
-"""What SIG API Machinery asks for: custom resources, admission, watches, garbage, quotas."""
+"""Conformance tests of SIG API Machinery: CRDs, admission, watches, garbage collection, quotas."""

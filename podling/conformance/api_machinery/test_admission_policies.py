@@ -1,4 +1,4 @@
-"""Admission policies: rules in CEL that the API server itself applies, to deny or to change."""
+"""Admission policies: CEL rules that the API server evaluates to deny or mutate requests."""
 
 import contextlib
 import uuid
@@ -20,12 +20,12 @@ DEPLOYMENTS: Json = {
 
 
 def policy(**spec: object) -> Json:
-    """A policy's body; it is about Deployments."""
+    """Return the body of an admission policy that matches Deployments."""
     return {"spec": {"matchConstraints": {"resourceRules": [DEPLOYMENTS]}, **spec}}
 
 
 def applying(expression: str) -> Json:
-    """Changes an object by server-side apply."""
+    """Return a policy mutation that changes an object by server-side apply."""
     return {"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}
 
 
@@ -48,7 +48,9 @@ def bound(kube: Client, namespace: str, kind: str, body: Json, **binding: object
 def check_replicas(
     kube: Client, namespace: str, body: Json, denied: list[int], allowed: list[int]
 ) -> None:
-    """The policy denies Deployments with some numbers of replicas, and leaves ReplicaSets alone."""
+    """Check that a policy denies Deployments with `denied` replica counts and ignores
+    ReplicaSets.
+    """
     apps = f"/apis/apps/v1/namespaces/{namespace}"
     with bound(kube, namespace, "validating", body, validationActions=["Deny"]):
         for count in denied:

@@ -1,4 +1,4 @@
-"""An extension API server: the cluster's own passes requests for its group on to it."""
+"""The aggregation layer: the API server proxies an API group to an extension API server."""
 
 import base64
 import json
@@ -30,7 +30,9 @@ FLUNDER = {
 
 
 class Flunders(BaseHTTPRequestHandler):
-    """Serves one kind, to users that the cluster's API server vouches for."""
+    """An extension API server for one kind, for users that the cluster's API server
+    authenticated.
+    """
 
     protocol_version = "HTTP/1.1"
     stored: ClassVar[dict[str, Json]] = {}
@@ -82,7 +84,9 @@ class Flunders(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def extension(kube: Client, namespace: str) -> Iterator[str]:
-    """The extension server, as the Service `api` of the namespace; yields what vouches for it."""
+    """Run the extension API server as the Service `api` of the namespace, and yield its CA
+    bundle.
+    """
     to = urlsplit(kube.server)
     with socket.create_connection((to.hostname, to.port or 443)) as connection:
         address = connection.getsockname()[0]  # where the cluster finds this process

@@ -1,4 +1,4 @@
-"""Custom resources: their definitions, and what the server does with their objects."""
+"""Custom resources: CRDs, and how the server handles their objects."""
 
 import contextlib
 import uuid
@@ -151,7 +151,7 @@ HOST_AND_PORT = version(
 
 
 def convert(request: Json) -> Json:
-    """v1 has hostPort: "a:1", v2 has host: "a" and port: "1"."""
+    """Convert objects between v1 (`hostPort: "a:1"`) and v2 (`host: "a"` and `port: "1"`)."""
 
     def converted(thing: Json) -> Json:
         thing = {**thing, "apiVersion": request["desiredAPIVersion"]}
@@ -169,7 +169,7 @@ def convert(request: Json) -> Json:
 
 @contextlib.contextmanager
 def converting(kube: Client, namespace: str, *versions: Json) -> Iterator[Defined]:
-    """A kind in two versions, with this module to convert between them."""
+    """Define a CRD with several versions and a conversion webhook served by `convert`."""
     with serving(convert) as client_config:
         webhook = {"clientConfig": client_config, "conversionReviewVersions": ["v1"]}
         conversion = {"strategy": "Webhook", "webhook": webhook}

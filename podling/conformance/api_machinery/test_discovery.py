@@ -1,4 +1,4 @@
-"""Discovery: which groups, versions and resources a server says that it has."""
+"""Discovery: the groups, versions and resources that the API server advertises."""
 
 import pytest
 
@@ -57,7 +57,7 @@ def test_resources_of_each_group(kube: Client) -> None:
 
 
 def aggregated(kube: Client, path: str, accept: str = AGGREGATED) -> set[tuple[str, str, str]]:
-    """Every group, version and resource in one reply; only resources with a response kind."""
+    """Return every (group, version, resource) with a response kind in aggregated discovery."""
     reply = kube.request("GET", path, headers={"accept": accept})
     assert reply.status == 200
     content_type = reply.headers["content-type"].replace(" ", "").split(";")
@@ -77,7 +77,7 @@ def aggregated(kube: Client, path: str, accept: str = AGGREGATED) -> set[tuple[s
 
 
 CLIENT_GO = f"{AGGREGATED},application/json"
-"""What clients ask for: this document, or else the old ones."""
+"""The Accept header that clients send: aggregated discovery, with the legacy format as fallback."""
 
 
 @pytest.mark.upstream(

@@ -1,6 +1,4 @@
-"""`fieldValidation=Strict`: fields that a kind doesn't have, or that are given twice, are refused
-and named.
-"""
+"""`fieldValidation=Strict`: unknown and duplicate fields are rejected and named in the error."""
 
 import pytest
 
@@ -44,7 +42,9 @@ def schema(spec: Json = SPEC) -> Json:
 
 
 def refusal(kube: Client, namespace: str, metadata: str = "", spec: str = "") -> str:
-    """What the server says of a Deployment with this JSON in its metadata, or in its spec."""
+    """Return the server's error for a Deployment with this extra JSON in its metadata or its
+    spec.
+    """
     template = '{"metadata": {"labels": {"app": "a"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}}'
     body = f"""{{
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {{{metadata} "name": "a"}},
@@ -59,7 +59,7 @@ def refusal(kube: Client, namespace: str, metadata: str = "", spec: str = "") ->
 
 
 def apply(kube: Client, things: Defined, yaml: str, metadata: str = "name: a") -> Json:
-    """Applies an object named "a". The YAML follows three lines of this function's own."""
+    """Server-side apply an object named "a". Three generated header lines precede `yaml`."""
     text = f"apiVersion: {things.group}/v1\nkind: {things.kind}\nmetadata: {{{metadata}}}\n{yaml}"
     return kube.patch(f"{things.path()}/a", text.encode(), "apply", **STRICT)
 

@@ -1,4 +1,4 @@
-"""What becomes of the things that a deleted one owned."""
+"""Garbage collection: what happens to the dependents of a deleted owner."""
 
 import pytest
 
@@ -20,7 +20,7 @@ def controllers(namespace: str) -> str:
 
 
 def create_controller(kube: Client, namespace: str, name: str, replicas: int) -> Json:
-    """A ReplicationController that has made all of its pods."""
+    """Create a ReplicationController and wait until it has created all its pods."""
     body = {
         "metadata": {"name": name},
         "spec": {"replicas": replicas, "template": template({"app": name})},
@@ -30,7 +30,7 @@ def create_controller(kube: Client, namespace: str, name: str, replicas: int) ->
 
 
 def delete(kube: Client, path: str, policy: str) -> None:
-    """`policy` is one of Foreground, Background and Orphan."""
+    """Delete an object with a propagation `policy`: Foreground, Background or Orphan."""
     uid = kube.get(path)["metadata"]["uid"]
     kube.delete(path, {"propagationPolicy": policy, "preconditions": {"uid": uid}})
 
@@ -40,7 +40,7 @@ def wait_until_gone(kube: Client, path: str) -> None:
 
 
 def create_deployment(kube: Client, namespace: str) -> tuple[str, str]:
-    """A Deployment with its ReplicaSet: their paths."""
+    """Create a Deployment, wait for its ReplicaSet, and return the API paths of both."""
     apps = f"/apis/apps/v1/namespaces/{namespace}"
     kube.create(f"{apps}/deployments", workload("web", replicas=2))
     (made,) = eventually(lambda: kube.get(f"{apps}/replicasets")["items"], "a ReplicaSet")

@@ -1,4 +1,4 @@
-"""Lists: in pages that belong together, and as tables."""
+"""List requests: consistent pagination and the Table format."""
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +12,7 @@ TOTAL = 400
 
 @pytest.fixture
 def templates(kube: Client, namespace: str) -> str:
-    """Where 400 PodTemplates are."""
+    """Create 400 PodTemplates and return the path of their collection."""
     path = f"/api/v1/namespaces/{namespace}/podtemplates"
 
     def create(number: int) -> None:
@@ -29,7 +29,9 @@ def templates(kube: Client, namespace: str) -> str:
 def pages(
     kube: Client, path: str, limit: int, following: str | None = None, found: int = 0
 ) -> Iterator[Json]:
-    """One page after the other, from the one that `following` asks for; `found` came before it."""
+    """Yield and check the pages of a list from the continue token `following`, after `found`
+    items.
+    """
     while True:
         page = kube.get(path, limit=limit, **{"continue": following})
         names = [one["metadata"]["name"] for one in page["items"]]
@@ -78,7 +80,7 @@ def test_pages_belong_together(kube: Client, templates: str) -> None:
     needs="A",
 )
 def test_pages_after_compaction(kube: Client, templates: str) -> None:
-    """Lasts as long as the server keeps history."""
+    """This test takes as long as the server keeps its history."""
     first = kube.get(templates, limit=40)
     token = first["metadata"]["continue"]
 

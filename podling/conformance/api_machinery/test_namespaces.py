@@ -1,4 +1,4 @@
-"""Namespaces: their own subresources, and how all that is in one ends with it."""
+"""Namespaces: their subresources, and the deletion of everything in them."""
 
 from collections.abc import Callable, Iterator
 
@@ -12,7 +12,7 @@ NAMESPACES = "/api/v1/namespaces"
 
 @pytest.fixture
 def doomed(kube: Client) -> Iterator[str]:
-    """A namespace that the test itself deletes."""
+    """Create a namespace that the test itself deletes."""
     name = kube.create(NAMESPACES, {"metadata": {"generateName": "conformance-doomed-"}})[
         "metadata"
     ]["name"]
@@ -26,7 +26,7 @@ def doomed(kube: Client) -> Iterator[str]:
 
 
 def check_ends_with_its_namespace(kube: Client, namespace: str, path: str) -> None:
-    """Deleted, made again under the same name, and empty."""
+    """Delete and recreate the namespace, and check that the object at `path` is gone."""
     kube.delete(f"{NAMESPACES}/{namespace}")
     eventually(
         lambda: not kube.exists(f"{NAMESPACES}/{namespace}"), "the namespace is gone", within=90
@@ -36,7 +36,7 @@ def check_ends_with_its_namespace(kube: Client, namespace: str, path: str) -> No
 
 
 def finalize(kube: Client, namespace: str, change: Callable[[list[str]], None]) -> list[str]:
-    """Writes what /finalize alone may write."""
+    """Change a namespace's `spec.finalizers` through /finalize, and return the new list."""
     updated = kube.update_on_conflict(
         f"{NAMESPACES}/{namespace}",
         lambda found: change(found["spec"]["finalizers"]),
@@ -70,7 +70,7 @@ def test_services_end_with_it(kube: Client, doomed: str) -> None:
     needs="S",
 )
 def test_pods_end_before_the_rest(kube: Client, doomed: str) -> None:
-    """A pod with a finalizer holds up the deletion of all else."""
+    """A pod with a finalizer blocks the deletion of everything else in its namespace."""
     web = {"metadata": {"name": "web", "finalizers": ["conformance.test/hold"]}, "spec": pod()}
     kube.create(f"{NAMESPACES}/{doomed}/pods", web)
     kube.create(f"{NAMESPACES}/{doomed}/configmaps", {"metadata": {"name": "settings"}})

@@ -1,4 +1,4 @@
-"""API priority and fairness: which requests belong together, and how many of them may run."""
+"""API Priority and Fairness: the FlowSchema and PriorityLevelConfiguration APIs."""
 
 import pytest
 

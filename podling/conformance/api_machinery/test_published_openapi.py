@@ -1,4 +1,4 @@
-"""The OpenAPI that custom resources are published with, and what kubectl makes of it."""
+"""The OpenAPI schemas published for CRDs, and how kubectl uses them."""
 
 import json
 import re
@@ -56,7 +56,7 @@ WALDO: Json = {
 
 
 class Published:
-    """The definitions in /openapi/v2, fetched again only when the server says that they changed."""
+    """The definitions in /openapi/v2, fetched again only when their ETag changes."""
 
     def __init__(self, kube: Client) -> None:
         self._kube = kube
@@ -64,7 +64,7 @@ class Published:
         self._definitions: Json = {}
 
     def find(self, things: Defined, version: str) -> Json | None:
-        """What is said of a kind, without what the server adds to every kind."""
+        """Return the published schema of a CRD version, without the fields added to every kind."""
         reply = self._kube.request(
             "GET", "/openapi/v2", headers={"if-none-match": self._tag} if self._tag else {}
         )
@@ -85,7 +85,9 @@ class Published:
         return {**found, **({"properties": properties} if properties else {})}
 
     def wait_for(self, things: Defined, version: str, schema: Json | None) -> None:
-        """None: until the kind is no longer there in this version."""
+        """Wait until `schema` is published for this CRD version or, if it is None, until none
+        is.
+        """
         what = f"{things.kind} {version} {'published' if schema else 'withdrawn'}"
         eventually(lambda: self.find(things, version) == schema, what, within=60, every=0.5)
 
@@ -96,7 +98,7 @@ def published(kube: Client) -> Published:
 
 
 def check_accepts(kubectl: Callable[..., str], things: Defined, **fields: object) -> None:
-    """kubectl creates such an object, and applies it."""
+    """Check that `kubectl create` and `kubectl apply` accept an object with these fields."""
     for verb in ("create", "apply"):
         kubectl(verb, "-f", "-", stdin=json.dumps(things.new("a", **fields)))
         kubectl("delete", things.plural, "a")

@@ -1,4 +1,4 @@
-"""Resource quotas: what a namespace may have, what it has, and the refusal of more."""
+"""ResourceQuotas: a namespace's limits, its usage, and the rejection of requests over the limit."""
 
 import pytest
 
@@ -18,7 +18,7 @@ def quota(name: str, hard: Json, **spec: object) -> Json:
 
 
 def uses(kube: Client, path: str, used: Json) -> None:
-    """Waits until the quota's status says so of these resources."""
+    """Wait until the quota's status reports the usage `used`."""
 
     def look() -> bool:
         status = kube.get(path)["status"]
@@ -29,7 +29,7 @@ def uses(kube: Client, path: str, used: Json) -> None:
 
 
 def sized(name: str, requests: Json, limits: Json | None = None, **spec: object) -> Json:
-    """A pod that asks for resources; it is never scheduled."""
+    """Return a pod with resource requests and limits that is never scheduled."""
     resources = {"requests": requests, "limits": limits or {}}
     return {
         "metadata": {"name": name},
@@ -38,7 +38,7 @@ def sized(name: str, requests: Json, limits: Json | None = None, **spec: object)
 
 
 def check_count(kube: Client, namespace: str, counted: str, collection: str, body: Json) -> None:
-    """One more is counted, a second one is refused, and the count falls after deletion."""
+    """Check that a quota counts a new object, rejects a second one, and is released on deletion."""
     before = len(kube.get(collection)["items"])
     path = f"{quotas(namespace)}/a"
     kube.create(quotas(namespace), quota("a", {counted: str(before + 1)}))
@@ -55,7 +55,9 @@ def check_count(kube: Client, namespace: str, counted: str, collection: str, bod
 def check_scopes(
     kube: Client, namespace: str, scope: str, inside: Json, outside: Json, hard: Json
 ) -> None:
-    """Of two quotas, one with the scope and one with its opposite, each counts its own pod only."""
+    """Check that a quota with `scope` and one with the opposite scope each count only their own
+    pod.
+    """
     pods = f"/api/v1/namespaces/{namespace}/pods"
     nothing = dict.fromkeys(hard, "0")
     with_scope, without = (f"{quotas(namespace)}/{name}" for name in ("with", "without"))
@@ -227,7 +229,9 @@ def test_replication_controllers(kube: Client, namespace: str) -> None:
     needs="C",
 )
 def test_services(kube: Client, namespace: str) -> None:
-    """Those with ports on the nodes are counted apart, and load balancers as both."""
+    """NodePort Services are also counted separately, and a LoadBalancer counts against both
+    limits.
+    """
     path, services = f"{quotas(namespace)}/a", f"/api/v1/namespaces/{namespace}/services"
     hard = {"services": "2", "services.nodeports": "1", "services.loadbalancers": "1"}
     kube.create(quotas(namespace), quota("a", hard))

@@ -13,7 +13,10 @@ def labelled(word: str) -> Json:
 
 
 def failed(word: str) -> Json:
-    """What a controller may say as well, there being no foos; once said, it can't be taken back."""
+    """Return a status patch that sets the Failed condition, which cannot be undone.
+
+    A controller may set the same condition, because the resource `foos` does not exist.
+    """
     condition = {"type": "Failed", "status": "True", "reason": "Test", "message": word}
     return {"status": {"conditions": [{**condition, "lastTransitionTime": "2026-01-01T00:00:00Z"}]}}
 

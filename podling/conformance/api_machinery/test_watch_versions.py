@@ -1,4 +1,4 @@
-"""Watches: several at once, and from a version in the past on."""
+"""Watches: several at once, and starting from a past resourceVersion."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from podling.conformance.client import Client, Json
 
 
 def changes(events: list[Json]) -> list[tuple[str, str, str | None]]:
-    """Of each event: its type, the ConfigMap's name, and its step."""
+    """Return the type, the ConfigMap name and the `step` value of each event."""
     return [
         (
             event["type"],

@@ -1,4 +1,4 @@
-"""Watches: what a client sees of changes, from where, and in which order."""
+"""Watches: which changes a client sees, from which resourceVersion, and in which order."""
 
 import contextlib
 import threading

@@ -1,4 +1,6 @@
-"""The objects that register webhooks: found, listed, changed and deleted, each time with effect."""
+"""Webhook configurations: discovering, listing, changing and deleting them, and the effect of
+each.
+"""
 
 from collections.abc import Callable
 
@@ -22,7 +24,7 @@ NOBODY = {"url": "https://127.0.0.1:1/"}
 
 
 def marks(kube: Client, namespace: str) -> Callable[[], bool]:
-    """Whether a new ConfigMap is changed by `mark`."""
+    """Return a function that tests whether the `mark` webhook mutates a new ConfigMap."""
     path = f"/api/v1/namespaces/{namespace}/configmaps"
     return lambda: (
         "marked" in kube.create(path, {"metadata": {"name": "a"}}, dryRun="All").get("data", {})
@@ -34,7 +36,7 @@ def mark(_: Json) -> Json:
 
 
 def denies(kube: Client, namespace: str) -> Callable[[], bool]:
-    """Whether a new ConfigMap is refused by `deny`."""
+    """Return a function that tests whether the `deny` webhook rejects a new ConfigMap."""
     path = f"/api/v1/namespaces/{namespace}/configmaps"
     return lambda: "denied the request: never" in refusal(kube, path, {"metadata": {"name": "a"}})
 
@@ -50,7 +52,9 @@ def check_list(
     answer: Callable[[Json], Json],
     works: Callable[[], bool],
 ) -> None:
-    """Ten configurations are listed by their label, are in force, and are gone once deleted by it."""
+    """Check that ten webhook configurations are listed by label, take effect, and are deleted by
+    label.
+    """
     ours = {"labelSelector": f"of={namespace}"}
     with serving(answer) as client_config:
         for _ in range(10):
@@ -71,7 +75,9 @@ def check_changes(
     answer: Callable[[Json], Json],
     works: Callable[[], bool],
 ) -> None:
-    """The rule no longer says CREATE after an update, and does again after a patch."""
+    """Check that a webhook stops firing when an update removes CREATE, and fires again after a
+    patch.
+    """
     with registered(kube, collection, namespace, answer, webhook("configmaps", "CREATE")) as path:
         assert works()
         kube.update_on_conflict(
@@ -88,7 +94,7 @@ def check_changes(
 
 
 def check_conditions(kube: Client, namespace: str, collection: str) -> None:
-    """Match conditions are kept as they were created and as they are updated."""
+    """Check that a webhook's match conditions are stored on create and on update."""
     first = [{"name": "one", "expression": "object.metadata.namespace == 'production'"}]
     second = [*first, {"name": "two", "expression": "object.metadata.name != 'a'"}]
     made = kube.create(

@@ -1,4 +1,4 @@
-"""What webhooks do to requests: they deny, they change, and they may come too late."""
+"""Admission webhooks: denying requests, mutating them, and timing out."""
 
 import time
 from contextlib import AbstractContextManager
@@ -22,7 +22,7 @@ STAGES = {"start": "yes", "stage-1": "yes", "stage-2": "yes"}
 
 
 def add_stage(request: Json) -> Json:
-    """Each time it is asked, it adds the next stage to data that has a start."""
+    """A webhook that adds the next missing stage to a ConfigMap whose data contains `start`."""
     data = request["object"].get("data", {})
     missing = [stage for stage in STAGES if stage not in data]
     if "start" in missing or not missing:

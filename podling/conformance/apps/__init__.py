@@ -1,1 +1,1 @@
-"""What SIG Apps asks for: the workload controllers."""
+"""Conformance tests of SIG Apps: the workload controllers."""

@@ -1,6 +1,4 @@
-"""CronJobs. Every minute is as often as one can run; a minute that was missed is made up for at
-once.
-"""
+"""CronJobs. They run at most once a minute, and a missed minute is made up for immediately."""
 
 from datetime import UTC, datetime, timedelta
 
@@ -24,14 +22,14 @@ def cron_job(
 
 
 def start(kube: Client, namespace: str, name: str, **spec: object) -> None:
-    """Makes one that seems to have missed a minute, so that its first Job is due now."""
+    """Create a CronJob that appears to have missed a minute, so that its first Job is due now."""
     kube.create(cron_jobs(namespace), cron_job(name, **spec))
     missed = (datetime.now(UTC) - timedelta(seconds=90)).strftime("%Y-%m-%dT%H:%M:%SZ")
     kube.patch(f"{cron_jobs(namespace)}/{name}/status", {"status": {"lastScheduleTime": missed}})
 
 
 def active(kube: Client, namespace: str, name: str) -> list[str]:
-    """Its unfinished Jobs, as the CronJob lists them and as they are."""
+    """Return a CronJob's unfinished Jobs, after checking that its status lists exactly those."""
     listed = kube.get(f"{cron_jobs(namespace)}/{name}")["status"].get("active", [])
     found = {
         job["metadata"]["name"]
@@ -65,7 +63,7 @@ def test_allow(kube: Client, namespace: str) -> None:
     "[sig-apps] CronJob should not schedule jobs when suspended [Conformance] [Slow]", needs="C"
 )
 def test_suspended(kube: Client, namespace: str) -> None:
-    """Another CronJob shows that it was time."""
+    """A second, unsuspended CronJob proves that a Job was due."""
     start(kube, namespace, "suspended", suspend=True)
     start(kube, namespace, "running")
     wait_until_active(kube, namespace, "running", 1)
@@ -77,7 +75,7 @@ def test_suspended(kube: Client, namespace: str) -> None:
     needs="C",
 )
 def test_forbid(kube: Client, namespace: str) -> None:
-    """Another CronJob shows that it was time for a second Job."""
+    """A second CronJob, which allows concurrency, proves that another Job was due."""
     start(kube, namespace, "forbid", concurrencyPolicy="Forbid")
     first = wait_until_active(kube, namespace, "forbid", 1)
     start(kube, namespace, "allow", concurrencyPolicy="Allow")

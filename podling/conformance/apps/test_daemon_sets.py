@@ -1,6 +1,4 @@
-"""DaemonSets: a pod on every node that they choose; and ControllerRevisions, their memory of
-templates.
-"""
+"""DaemonSets, which run a pod on every selected node, and their ControllerRevisions."""
 
 from collections.abc import Iterable
 
@@ -29,8 +27,9 @@ def apps(namespace: str, resource: str = "daemonsets") -> str:
 
 
 def every_node(kube: Client) -> list[str]:
-    """The nodes for DaemonSets without tolerations: they put up with all that Kubernetes itself
-    taints nodes for.
+    """Return the nodes on which a DaemonSet without its own tolerations runs.
+
+    DaemonSets tolerate all the taints that Kubernetes itself sets.
     """
     return [
         node["metadata"]["name"]
@@ -43,8 +42,8 @@ def every_node(kube: Client) -> list[str]:
 
 
 def covers(kube: Client, namespace: str, nodes: Iterable[str]) -> None:
-    """Waits until a ready pod is on each of `nodes`, nothing is elsewhere, and the DaemonSet
-    `agent` says so.
+    """Wait until the DaemonSet `agent` has, and reports, one ready pod on each of `nodes` and no
+    others.
     """
     nodes = sorted(nodes)
 
@@ -64,7 +63,7 @@ def covers(kube: Client, namespace: str, nodes: Iterable[str]) -> None:
 
 
 def images(kube: Client, namespace: str) -> dict[str, str]:
-    """Of each pod, by its UID."""
+    """Return the image of each pod, by pod UID."""
     return {
         found["metadata"]["uid"]: found["spec"]["containers"][0]["image"]
         for found in pods(kube, namespace)
@@ -133,7 +132,7 @@ def test_rolling_update(kube: Client, namespace: str) -> None:
     nodes, path = every_node(kube), f"/api/v1/namespaces/{namespace}/pods"
 
     def check_latest(revision: int) -> None:
-        """So many templates are remembered, and all pods are of the last."""
+        """Check that `revision` ControllerRevisions exist and that all pods use the latest."""
         kept = kube.get(apps(namespace, "controllerrevisions"))["items"]
         assert sorted(one["revision"] for one in kept) == list(range(1, revision + 1))
         latest = max(kept, key=lambda one: one["revision"])["metadata"]["labels"][HASH]
@@ -148,7 +147,9 @@ def test_rolling_update(kube: Client, namespace: str) -> None:
     kube.patch(f"{apps(namespace)}/agent", {"spec": {"template": {"spec": changed}}}, "strategic")
 
     def follow(event: Json) -> bool:
-        """Whether all are replaced; on the way no more than one node may be without."""
+        """Return whether all pods are replaced. Check that at most one node lacks a pod
+        meanwhile.
+        """
         seen = event["object"]
         ready.pop(seen["metadata"]["uid"], None)
         if event["type"] != "DELETED" and is_ready(seen):

@@ -1,4 +1,4 @@
-"""Deployments: which pods run while a rollout goes on, and what is left after it."""
+"""Deployments: which pods run during a rollout, and what remains after it."""
 
 import pytest
 
@@ -31,13 +31,13 @@ def replica_sets(namespace: str) -> str:
 
 
 def complete(kube: Client, namespace: str, replicas: int, name: str = "web") -> Json:
-    """Waits until all pods are of the latest template, available, and alone."""
+    """Wait until a Deployment has exactly `replicas` pods, all updated and available."""
     counts = {"replicas": replicas, "updatedReplicas": replicas, "availableReplicas": replicas}
     return settled(kube, f"{deployments(namespace)}/{name}", **counts)
 
 
 def sizes(kube: Client, namespace: str, name: str = "web") -> list[int]:
-    """How many pods each of its ReplicaSets is to have, the oldest revision first."""
+    """Return the desired replicas of each of a Deployment's ReplicaSets, oldest revision first."""
     found = kube.get(replica_sets(namespace))["items"]
     owned = [one for one in found if controller(one).get("name") == name]
     owned.sort(key=lambda one: int(one["metadata"].get("annotations", {}).get(REVISION, 0)))
@@ -45,7 +45,7 @@ def sizes(kube: Client, namespace: str, name: str = "web") -> list[int]:
 
 
 def make_by_hand(kube: Client, namespace: str, **annotations: str) -> Json:
-    """A ReplicaSet that a Deployment called web will find by its labels."""
+    """Create a ReplicaSet that a Deployment named `web` will adopt by its labels."""
     body = workload("by-hand", labels={"app": "web", "made": "by-hand"}, replicas=1)
     body["metadata"]["annotations"] = annotations
     kube.create(replica_sets(namespace), body)
@@ -79,7 +79,7 @@ def test_history_limit(kube: Client, namespace: str) -> None:
     "[sig-apps] Deployment deployment should support proportional scaling [Conformance]", needs="S"
 )
 def test_proportional_scaling(kube: Client, namespace: str) -> None:
-    """Scaled in the middle of a rollout, both ReplicaSets grow by their share."""
+    """Scaling a Deployment in the middle of a rollout grows both ReplicaSets proportionally."""
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 3, "maxUnavailable": 2}}
     kube.create(deployments(namespace), workload("web", replicas=10, strategy=strategy))
     complete(kube, namespace, 10)
@@ -161,7 +161,7 @@ def test_scale(kube: Client, namespace: str) -> None:
     needs="S",
 )
 def test_a_rolling_update_replaces_what_was_made_by_hand(kube: Client, namespace: str) -> None:
-    """The ReplicaSet is adopted, and the new one has the next revision."""
+    """The Deployment adopts the existing ReplicaSet, and its new one gets the next revision."""
     make_by_hand(kube, namespace, **{REVISION: "3546343826724305832"})
     kube.create(deployments(namespace), workload("web", OTHER, replicas=1))
     web = complete(kube, namespace, 1)
@@ -193,7 +193,7 @@ def test_recreate_ends_the_old_pods_first(kube: Client, namespace: str) -> None:
     "[sig-apps] Deployment deployment should support rollover [Conformance]", needs="S"
 )
 def test_rollover(kube: Client, namespace: str) -> None:
-    """A second change comes before the first is rolled out: only the last one stays."""
+    """If the template changes again during a rollout, only pods of the last template remain."""
     make_by_hand(kube, namespace)
     path = f"{deployments(namespace)}/web"
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}

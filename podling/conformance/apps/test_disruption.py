@@ -13,7 +13,7 @@ def budgets(namespace: str) -> str:
 
 
 def budget(name: str, labels: Json | None = None, **spec: object) -> Json:
-    """It is about the pods labelled app=web."""
+    """Return a PodDisruptionBudget for the pods labeled app=web."""
     selector = {"matchLabels": {"app": "web"}}
     return {
         "metadata": {"name": name, "labels": labels or {}},

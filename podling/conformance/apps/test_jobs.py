@@ -1,4 +1,4 @@
-"""Jobs: pods that are to succeed a number of times, and what counts as success and failure."""
+"""Jobs: running pods to a number of completions, and what counts as success and failure."""
 
 import pytest
 
@@ -28,7 +28,7 @@ def job(command: str, **spec: object) -> Json:
 
 
 def indexed(command: str, completions: int, **spec: object) -> Json:
-    """All at once unless `parallelism` says otherwise."""
+    """Return an Indexed Job. All indexes run at once unless `parallelism` is given."""
     return job(
         command,
         completionMode="Indexed",
@@ -37,7 +37,7 @@ def indexed(command: str, completions: int, **spec: object) -> Json:
 
 
 def finished(kube: Client, namespace: str, how: str, reason: str) -> Json:
-    """Waits until it is `how`, Complete or Failed. Returns the status."""
+    """Wait until the Job has the condition `how` (Complete or Failed), and return its status."""
 
     def look() -> Json:
         found = kube.get(f"{jobs(namespace)}/work")
@@ -52,8 +52,9 @@ def finished(kube: Client, namespace: str, how: str, reason: str) -> Json:
 def check_success_policy(
     kube: Client, namespace: str, rule: Json, command: str, succeeded: str
 ) -> Json:
-    """The Job succeeds by `rule` with the indexes `succeeded`, and nothing of it runs on. Returns
-    the status.
+    """Check that a Job succeeds by the success policy `rule`, and return its status.
+
+    The indexes `succeeded` must have completed, and no pod may still run.
     """
     kube.create(jobs(namespace), indexed(command, 2, successPolicy={"rules": [rule]}))
     status = finished(kube, namespace, "Complete", "SuccessPolicy")
@@ -176,7 +177,7 @@ def test_exit_code_fails_the_job(kube: Client, namespace: str) -> None:
     needs="P",
 )
 def test_evictions_do_not_count(kube: Client, namespace: str) -> None:
-    """Three are evicted where only two may fail. A ConfigMap says what a pod does when it starts."""
+    """Three pods are evicted although only two may fail. A ConfigMap holds the pods' command."""
     settings = f"/api/v1/namespaces/{namespace}/configmaps"
     kube.create(settings, {"metadata": {"name": "work"}, "data": {"command": "sleep 3600"}})
     body = indexed("exec $TASK", 3, backoffLimit=2)

@@ -1,4 +1,4 @@
-"""ReplicaSets and their elder, ReplicationControllers."""
+"""ReplicaSets and their predecessor, ReplicationControllers."""
 
 import pytest
 
@@ -37,7 +37,7 @@ def controllers(namespace: str) -> str:
 
 
 def replication_controller(name: str, replicas: int, spec: Json | None = None) -> Json:
-    """Its selector is the template's labels unless it says otherwise."""
+    """Return a ReplicationController whose selector defaults to its template's labels."""
     return {
         "metadata": {"name": name},
         "spec": {"replicas": replicas, "template": template({"app": name}, spec)},
@@ -45,7 +45,7 @@ def replication_controller(name: str, replicas: int, spec: Json | None = None) -
 
 
 def check_each_tells_its_name(kube: Client, namespace: str, count: int) -> None:
-    """Asked through the API server, which dials the pod."""
+    """Check that each pod responds with its own name through the API server's pod proxy."""
     for found in ready_pods(kube, namespace, count):
         name = found["metadata"]["name"]
         path = f"/api/v1/namespaces/{namespace}/pods/{name}/proxy/"
@@ -59,8 +59,8 @@ def check_each_tells_its_name(kube: Client, namespace: str, count: int) -> None:
 
 
 def check_adopts(kube: Client, namespace: str, collection: str, body: Json) -> Json:
-    """A pod was there first: the new workload takes it, or replaces it by one of its own. Returns a
-    pod of it.
+    """Check that a new workload adopts an existing pod or replaces it, and return the workload's
+    pod.
     """
     orphan = {"metadata": {"name": "orphan", "labels": {"app": "finder"}}, "spec": pod()}
     kube.create(f"/api/v1/namespaces/{namespace}/pods", orphan)
@@ -76,7 +76,7 @@ def check_adopts(kube: Client, namespace: str, collection: str, body: Json) -> J
 
 
 def check_releases(kube: Client, namespace: str, found: Json) -> None:
-    """A pod that loses the label loses its owner, and another is made in its place."""
+    """Check that a pod whose label changes loses its owner and is replaced."""
     path = f"/api/v1/namespaces/{namespace}/pods/{found['metadata']['name']}"
     kube.patch(path, {"metadata": {"labels": {"app": "another"}}})
     eventually(lambda: not controller(kube.get(path)), "the pod is released")

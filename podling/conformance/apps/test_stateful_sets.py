@@ -1,4 +1,4 @@
-"""StatefulSets: pods with names that last, made and replaced one after the other."""
+"""StatefulSets: pods with stable names, created and replaced one at a time."""
 
 import contextlib
 from collections.abc import Callable
@@ -26,7 +26,7 @@ Kubectl = Callable[..., str]
 ALL = ["web-0", "web-1", "web-2"]
 PROBE = {"exec": {"command": ["test", "-f", "healthy"]}, "periodSeconds": 1, "failureThreshold": 1}
 HEALTHY = container("touch healthy; sleep 3600", readinessProbe=PROBE)
-"""A container that is ready for as long as a test leaves it its file."""
+"""A container that is ready until a test deletes its file `healthy`."""
 
 
 def stateful_sets(namespace: str) -> str:
@@ -34,7 +34,7 @@ def stateful_sets(namespace: str) -> str:
 
 
 def create(kube: Client, namespace: str, replicas: int, **spec: object) -> str:
-    """The path of a StatefulSet `web` whose pods are ready."""
+    """Create the StatefulSet `web`, wait until its pods are ready, and return its path."""
     body = workload(
         "web", pod(HEALTHY), labels={"app": namespace}, replicas=replicas, serviceName="web", **spec
     )
@@ -54,14 +54,16 @@ def heal(kubectl: Kubectl, *names: str) -> None:
 
 
 def set_image(kube: Client, path: str, image: str) -> str:
-    """Changes the template. Returns the name of the revision that it now is."""
+    """Change the image in a StatefulSet's template and return the name of the new revision."""
     changed = {"containers": [{"name": "main", "image": image}]}
     kube.patch(path, {"spec": {"template": {"spec": changed}}}, "strategic")
     return settled(kube, path)["status"]["updateRevision"]
 
 
 def order(kube: Client, namespace: str, since: Json, kind: str, count: int = 3) -> list[str]:
-    """The first `count` pods that were ADDED or DELETED after the list `since`."""
+    """Return the names of the first `count` pods ADDED or DELETED (`kind`) after the list
+    `since`.
+    """
     names: list[str] = []
 
     def follow(event: Json) -> bool:
@@ -74,7 +76,7 @@ def order(kube: Client, namespace: str, since: Json, kind: str, count: int = 3) 
 
 
 def revisions(found: list[Json]) -> list[tuple[str, str]]:
-    """Which template each pod is of: the revision's name and the image."""
+    """Return the revision name and the image of each pod."""
     return [
         (
             one["metadata"]["labels"]["controller-revision-hash"],
@@ -135,7 +137,9 @@ def test_parallel_scaling_waits_for_nobody(kube: Client, kubectl: Kubectl, names
     needs="P",
 )
 def test_rolling_update_and_rollback(kube: Client, kubectl: Kubectl, namespace: str) -> None:
-    """Each goes from the highest ordinal down, and only while all pods are healthy."""
+    """Updates and rollbacks go from the highest ordinal down, and only while all pods are
+    healthy.
+    """
 
     def roll_to(image: str) -> str:
         before = kube.get(f"/api/v1/namespaces/{namespace}/pods")
@@ -193,7 +197,7 @@ def test_partitioned_update(kube: Client, namespace: str) -> None:
     needs="S",
 )
 def test_rejected_pods_are_made_again(kube: Client, namespace: str) -> None:
-    """Its node has no room for the pod's host port, until another pod is gone."""
+    """The node rejects the pod for a host port conflict until the other pod is gone."""
     path = f"/api/v1/namespaces/{namespace}/pods"
     greedy = container(ports=[{"containerPort": 21017, "hostPort": 21017}])
     kube.create(path, {"metadata": {"name": "first"}, "spec": pod(greedy)})

@@ -1,1 +1,1 @@
-"""What SIG Architecture asks for: what a cluster must have to be tested at all."""
+"""Conformance tests of SIG Architecture: the prerequisites for testing a cluster at all."""

@@ -1,4 +1,4 @@
-"""What the conformance suite itself asks for."""
+"""The requirements of the conformance suite itself."""
 
 import pytest
 

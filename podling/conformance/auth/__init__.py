@@ -1,1 +1,1 @@
-"""What SIG Auth asks for: service accounts and certificates."""
+"""Conformance tests of SIG Auth: service accounts and certificates."""

@@ -14,7 +14,7 @@ PATH_OVERRIDE = "spiffe/path-overriding"
 
 
 class Signer:
-    """For the pods of one namespace."""
+    """A certificate signer for the pods of one namespace."""
 
     def __init__(self, kube: Client, namespace: str) -> None:
         self._kube = kube
@@ -25,7 +25,10 @@ class Signer:
     def publish(
         self, suffix: str, pem: bytes = b"", *, signer: str | None = None, **labels: str
     ) -> Json:
-        """A ClusterTrustBundle; without `pem` of a new authority. `signer`: another one, or none."""
+        """Create a ClusterTrustBundle, by default with a new CA certificate and this signer's name.
+
+        Pass `signer` for another signer name, or an empty string for none.
+        """
         signer = self.name if signer is None else signer
         name = f"{signer.replace('/', ':')}:{suffix}" if signer else f"{self._namespace}.{suffix}"
         spec = {"signerName": signer, "trustBundle": (pem or authority(suffix)[0]).decode()}
@@ -33,7 +36,7 @@ class Signer:
         return self._kube.create(f"{API}/clustertrustbundles", {"metadata": metadata, "spec": spec})
 
     def issue(self, pod: str) -> None:
-        """Wait for the request of a pod, and grant it for as long as it may be."""
+        """Wait for a pod's PodCertificateRequest and issue it with the longest allowed lifetime."""
         path = f"{API}/namespaces/{self._namespace}/podcertificaterequests"
         (request,) = eventually(
             lambda: [one for one in self._kube.get(path)["items"] if one["spec"]["podName"] == pod],

@@ -1,4 +1,4 @@
-"""The certificates group: signing requests, pods' certificate requests, and trust bundles."""
+"""The certificates API group: CertificateSigningRequests, PodCertificateRequests, trust bundles."""
 
 import base64
 import uuid
@@ -110,7 +110,7 @@ def test_pod_certificate_requests(kube: Client, namespace: str) -> None:
 
 
 def check_expiration(kube: Client, namespace: str, seconds: int, complaint: str) -> None:
-    """A pod is refused that wants a certificate for so long."""
+    """Check that a pod is rejected if it requests a certificate lifetime of `seconds`."""
     certificate = {
         "signerName": "example.com/conformance",
         "keyType": "ECDSAP256",

@@ -1,4 +1,4 @@
-"""Certificates that the kubelet requests for a pod, and shows it as files."""
+"""Pod certificates, which the kubelet requests and projects into a volume."""
 
 import pytest
 from cryptography import x509
@@ -35,7 +35,7 @@ print("done")
 def run(
     kube: Client, namespace: str, signer: Signer, name: str, command: list[str], **source: object
 ) -> str:
-    """What a pod with a certificate prints first; it ends that with a line "done"."""
+    """Run a pod with a projected certificate and return what it prints before the line "done"."""
     bundle = signer.publish(name, signer.certificate)["metadata"]["name"]
     own = {"signerName": signer.name, "keyType": "ECDSAP256", "credentialBundlePath": "own.pem"}
     sources = [

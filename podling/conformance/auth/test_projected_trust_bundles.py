@@ -1,4 +1,4 @@
-"""ClusterTrustBundles as files of pods."""
+"""ClusterTrustBundles projected into pods as files."""
 
 import re
 
@@ -20,7 +20,7 @@ def volume(name: str, *sources: Json) -> Json:
 
 
 def files(kube: Client, namespace: str, *volumes: list[Json]) -> list[list[str]]:
-    """The certificates that a pod finds in each file, of volumes with these sources."""
+    """Mount projected volumes with these sources, and return the certificates in each file."""
     names = [f"v{number:03}" for number in range(len(volumes))]
     mounts = [{"name": name, "mountPath": f"/var/run/bundles/{name}"} for name in names]
     script = "cd /var/run/bundles; stat -L -c %a */*; tail -v -n +1 */*"
@@ -41,7 +41,9 @@ def content(*bundles: Json) -> list[str]:
 
 @pytest.fixture
 def bundles(signer: Signer) -> list[Json]:
-    """Two live ones and a retired one of the signer, one of another signer, and one of none."""
+    """Publish three bundles of the signer (one not `alive`), one of another, and one without a
+    signer.
+    """
     return [
         signer.publish("a", alive="true"),
         signer.publish("b", alive="true"),
@@ -149,7 +151,7 @@ def test_two_volumes(kube: Client, namespace: str, signer: Signer, bundles: list
     needs="R",
 )
 def test_many(kube: Client, namespace: str, signer: Signer) -> None:
-    """In one volume, in a volume each, and in one file."""
+    """Mount 150 trust bundles in one volume, in one volume each, and combined in one file."""
     many = [signer.publish(f"n{number}") for number in range(150)]
     sources, each = [*map(by_name, many)], [*map(content, many)]
     assert files(kube, namespace, sources) == each

@@ -1,4 +1,4 @@
-"""Service accounts: their life, their tokens, what pods get of them, and what they may do."""
+"""Service accounts: their lifecycle, their tokens, token mounts in pods, and access reviews."""
 
 import json
 import re
@@ -209,7 +209,7 @@ def test_projected_token(kube: Client, namespace: str) -> None:
     needs="N",
 )
 def test_issuer_discovered(kube: Client, namespace: str) -> None:
-    """A pod follows its token to the keys of who issued it, and they verify it."""
+    """A pod discovers the public keys of its token's issuer, and those keys verify the token."""
     role, bindings = "system:service-account-issuer-discovery", f"{RBAC}/clusterrolebindings"
     subject = {"kind": "ServiceAccount", "name": "default", "namespace": namespace}
     reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role}

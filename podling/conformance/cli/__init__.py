@@ -1,1 +1,1 @@
-"""What SIG CLI asks for: kubectl works on the cluster."""
+"""Conformance tests of SIG CLI: kubectl works against the cluster."""

@@ -1,6 +1,4 @@
-"""What kubectl makes of the cluster. Its output is for people: only the words that matter are
-looked for.
-"""
+"""kubectl commands. Their output is meant for people, so only the essential words are checked."""
 
 import contextlib
 import json
@@ -64,8 +62,9 @@ def controller(replicas: int = 1) -> str:
 
 
 def check_lines(output: str, *wanted: str) -> None:
-    """Lines in this order, each with all of these words: check_lines(output, "Name: a", "Status:
-    Active").
+    """Check that `output` has lines, in this order, that contain all words of each `wanted` string.
+
+    Example: `check_lines(output, "Name: a", "Status: Active")`.
     """
     lines = iter(output.splitlines())
     for words in (line.split() for line in wanted):
@@ -150,7 +149,7 @@ Labels:
 Annotations:
 Status: Active""",
 }
-"""What must be said of each, in this order; a line has at least these words."""
+"""The lines that `kubectl describe` must print per kind, in order. Lines may have more words."""
 
 
 @pytest.mark.upstream(
@@ -237,7 +236,7 @@ def test_run(kube: Client, namespace: str, kubectl: Kubectl) -> None:
 
 @contextlib.contextmanager
 def proxy(program: str, *options: str) -> Iterator[str]:
-    """Runs `kubectl proxy`; yields the line that says where."""
+    """Run `kubectl proxy` and yield its first output line, which contains the listening address."""
     with subprocess.Popen(
         [program, "proxy", *options], stdout=subprocess.PIPE, text=True
     ) as running:

@@ -1,1 +1,1 @@
-"""What SIG Instrumentation asks for: events."""
+"""Conformance tests of SIG Instrumentation: events."""

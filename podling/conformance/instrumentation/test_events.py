@@ -1,4 +1,4 @@
-"""Events, in the core group and in their own."""
+"""Events, in the core API group and in events.k8s.io."""
 
 import pytest
 
@@ -37,7 +37,7 @@ def names(kube: Client, path: str, **selected: str) -> list[str]:
 
 
 def check_collection(kube: Client, namespace: str, path: str, *bodies: Json) -> None:
-    """All are found by their label, and deleted by it."""
+    """Check that the events are listed by their label and deleted by it."""
     mine = {"labelSelector": f"of={namespace}"}
     for body in bodies:
         kube.create(path, body)
@@ -47,7 +47,7 @@ def check_collection(kube: Client, namespace: str, path: str, *bodies: Json) -> 
 
 
 def check_series(kube: Client, path: str) -> None:
-    """Its series is patched, then updated, and nothing else changes."""
+    """Check that an event's series can be patched and updated without changing anything else."""
 
     def content() -> Json:
         found = kube.get(path)

@@ -1,1 +1,1 @@
-"""What SIG Network asks for: Services, their endpoints, DNS, proxies."""
+"""Conformance tests of SIG Network: Services, their endpoints, DNS and proxies."""

@@ -1,4 +1,4 @@
-"""What sig-network keeps in the API: services and their endpoints, ingresses, addresses."""
+"""The API objects of SIG Network: Services and their endpoints, Ingresses and IPAddresses."""
 
 import ipaddress
 import random

@@ -1,4 +1,4 @@
-"""Names of services and pods, as a pod finds them."""
+"""Cluster DNS: resolving the names of Services and pods from inside a pod."""
 
 import pytest
 
@@ -62,13 +62,14 @@ for suffix in [""] if name.endswith(".") else search:
         print(*answers)
         break
 """
-"""`dig +short +search`, over UDP and over TCP, for nodes that have no dig. A name that ends with a
-dot is whole.
+"""A script like `dig +short +search`, over UDP and TCP, for nodes without dig.
+
+A name that ends with a dot is fully qualified.
 """
 
 
 def check(kube: Client, namespace: str, name: str, kind: str, *wanted: str) -> None:
-    """Waits until a pod finds these records."""
+    """Wait until a DNS lookup from a pod returns exactly the `wanted` records."""
     command = container() | {"command": ["python3", "-c", LOOK_UP, name, kind]}
     eventually(
         lambda: output(kube, namespace, command).split() == sorted(wanted),
@@ -78,8 +79,8 @@ def check(kube: Client, namespace: str, name: str, kind: str, *wanted: str) -> N
 
 
 def serve(kube: Client, namespace: str, **spec: object) -> tuple[str, str]:
-    """A headless service `headless` and a plain one `plain`, with a pod behind both. The pod's
-    address, and plain's.
+    """Create the Services `headless` and `plain` with one pod. Return its IP and `plain`'s cluster
+    IP.
     """
     ports = [{"name": "http", "port": 8000}]
     kube.create(

@@ -1,4 +1,4 @@
-"""The API server passes requests on to pods and services."""
+"""The API server's proxy to pods and Services."""
 
 import json
 
@@ -40,7 +40,9 @@ for port in 8080, 8081, 8443, 8444:
     needs="N",
 )
 def test_ports_and_schemes(kube: Client, namespace: str) -> None:
-    """By number or by name, with TLS or without; and links in a page lead back through the proxy."""
+    """Proxy to ports by number and by name, with and without TLS, and check that links are
+    rewritten.
+    """
     pem = {"name": "PEM", "value": b"".join(authority("example.com")).decode()}
     ready = {"tcpSocket": {"port": 8444}, "periodSeconds": 1}
     named = [{"name": "page", "containerPort": 8080}, {"name": "secure", "containerPort": 8443}]
@@ -75,7 +77,9 @@ def test_ports_and_schemes(kube: Client, namespace: str) -> None:
 
 
 def serve(kube: Client, namespace: str) -> list[str]:
-    """Paths of the proxies to a pod and to a service that both answer with what they were asked."""
+    """Start an echo server with a Service, and return the proxy paths of the pod and the
+    Service.
+    """
     start(
         kube,
         namespace,
@@ -114,7 +118,9 @@ def test_methods_with_a_path(kube: Client, namespace: str) -> None:
     needs="N",
 )
 def test_methods_without_a_path(kube: Client, namespace: str) -> None:
-    """Readers are sent to the path with the slash; all others are served at once."""
+    """GET and HEAD are redirected to the path with a trailing slash. Other methods are proxied
+    directly.
+    """
     for proxy in serve(kube, namespace):
         for method in METHODS:
             reply = kube.request(method, f"{proxy}?method={method}")

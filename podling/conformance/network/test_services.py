@@ -1,6 +1,4 @@
-"""Services as clients know them: by name, by address and by the nodes' ports, whatever stands
-behind them.
-"""
+"""Reaching Services by name, by cluster IP and by node port, whatever their backends are."""
 
 import pytest
 
@@ -14,7 +12,7 @@ from podling.conformance.workloads import IMAGE, pod
 def serve(
     kube: Client, namespace: str, *names: str, ports: tuple[int, ...] = (8080,)
 ) -> dict[str, str]:
-    """Pods that answer, all labelled app=a; their addresses."""
+    """Start echo server pods labeled app=a, and return their IPs by name."""
     return {
         name: start(kube, namespace, name, pod(server(*ports)), labels={"app": "a"})["status"][
             "podIP"
@@ -29,7 +27,7 @@ def address_of(kube: Client, node: str) -> str:
 
 
 def places(kube: Client, namespace: str, name: str) -> list[str]:
-    """Wherever a service has to answer."""
+    """Return every URL at which a Service must respond."""
     spec = kube.get(f"{services(namespace)}/{name}")["spec"]
     port = spec["ports"][0]
     found = [f"http://{name}:{port['port']}", f"http://{spec['clusterIP']}:{port['port']}"]
@@ -224,7 +222,7 @@ def test_external_name_comes_home(kube: Client, namespace: str, kind: str) -> No
     ],
 )
 def test_becomes_an_external_name(kube: Client, namespace: str, kind: str) -> None:
-    """The name given is that of another service, so that it can be found from everywhere."""
+    """The external name is that of another Service, so that it resolves in any environment."""
     target = kube.create(services(namespace), service("target", {"app": "a"}))["spec"]["clusterIP"]
     kube.create(services(namespace), service("svc", {"app": "a"}, type=kind))
     outside = {"type": "ExternalName", "externalName": f"target.{namespace}.svc.cluster.local"}
@@ -280,7 +278,7 @@ def test_becomes_an_external_name(kube: Client, namespace: str, kind: str) -> No
     ],
 )
 def test_session_affinity(kube: Client, namespace: str, kind: str, switches: bool) -> None:
-    """A client stays with the pod that it found first, for as long as the service says so."""
+    """A client keeps reaching the same pod for as long as the Service has session affinity."""
     serve(kube, namespace, "a", "b", "c")
     kube.create(
         services(namespace), service("svc", {"app": "a"}, type=kind, sessionAffinity="ClientIP")

@@ -1,1 +1,1 @@
-"""What SIG Node asks for: pods and their containers, and what the API keeps of them."""
+"""Conformance tests of SIG Node: pods, their containers, and the related API objects."""

@@ -1,6 +1,4 @@
-"""What sig-node keeps in the API: nodes, leases, pod templates, runtime classes, devices, and what
-it says of pods.
-"""
+"""The API objects of SIG Node: nodes, leases, pod templates, runtime classes, devices and pods."""
 
 import contextlib
 import uuid
@@ -130,7 +128,9 @@ def runtime_class(kube: Client, **fields: object) -> Iterator[str]:
 
 
 def check_rejected(kube: Client, namespace: str, name: str) -> None:
-    """A pod of a runtime class that is not there. That may take the server a moment to know."""
+    """Check that a pod with a nonexistent RuntimeClass is rejected, allowing for the server's cache
+    lag.
+    """
 
     def look() -> bool:
         body = {"metadata": {"generateName": "a-"}, "spec": pod(runtimeClassName=name, **NOWHERE)}

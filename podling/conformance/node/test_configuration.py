@@ -1,6 +1,4 @@
-"""What a container is configured with: ConfigMaps, Secrets, facts about its pod, and variables made
-of variables.
-"""
+"""Container configuration: ConfigMaps, Secrets, the downward API and variable expansion."""
 
 import base64
 from collections.abc import Callable
@@ -31,7 +29,9 @@ def secrets(namespace: str) -> str:
 
 
 def create(kube: Client, namespace: str, kind: str) -> Json:
-    """A ConfigMap or a Secret `a`, and what it must make of an environment."""
+    """Create a ConfigMap or Secret named `a`, and return the environment variables it must
+    produce.
+    """
     if kind == "configMap":
         kube.create(config_maps(namespace), {"metadata": {"name": "a"}, "data": DATA})
         return DATA
@@ -40,7 +40,7 @@ def create(kube: Client, namespace: str, kind: str) -> Json:
 
 
 def environment(kube: Client, namespace: str, **fields: object) -> Json:
-    """What a container with these fields finds in its environment."""
+    """Run a container with these fields and return its environment variables."""
     said = output(kube, namespace, {**container(), "command": ["env"], **fields})
     return dict(line.split("=", 1) for line in said.splitlines() if "=" in line)
 
@@ -287,8 +287,8 @@ def test_variable_in_a_command(kube: Client, namespace: str, fields: Json) -> No
 
 
 def mounting(sub_path: str, command: str = "sleep 3600", **fields: object) -> Json:
-    """The spec of a pod with an empty volume: whole at /whole, and a folder in it, named by
-    variables, at /part.
+    """Return a pod spec with an emptyDir mounted at /whole, and its subPathExpr `sub_path` at
+    /part.
     """
     mounts = [
         {"name": "v", "mountPath": "/part", "subPathExpr": sub_path},
@@ -301,7 +301,7 @@ def mounting(sub_path: str, command: str = "sleep 3600", **fields: object) -> Js
 
 
 def reason(kube: Client, path: str) -> str | None:
-    """Why the container of a pod does not start."""
+    """Return the reason why a pod's container is waiting, or None."""
     statuses = kube.get(path)["status"].get("containerStatuses") or [{}]
     waiting: Json = statuses[0].get("state", {}).get("waiting", {})
     return waiting.get("reason")

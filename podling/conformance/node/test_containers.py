@@ -1,6 +1,4 @@
-"""What a node makes of containers: what they run, how they end, what they say, what runs before and
-beside them.
-"""
+"""Containers on a node: their commands, termination, logs, init containers and sidecars."""
 
 import base64
 from urllib.parse import urlsplit
@@ -12,7 +10,7 @@ from podling.conformance.containers import AGNHOST, finish, log, server, start
 from podling.conformance.workloads import condition, container, pod
 
 TIDY = container("trap exit TERM; sleep 3600 & wait")
-"""Ends at once on SIGTERM, also as process 1 of its own namespace."""
+"""A container that exits immediately on SIGTERM, even as PID 1 of its own namespace."""
 
 
 def pods(namespace: str) -> str:
@@ -20,7 +18,7 @@ def pods(namespace: str) -> str:
 
 
 def status(found: Json, kind: str = "containerStatuses") -> Json:
-    """Of the first container."""
+    """Return the status of a pod's first container."""
     return (found["status"].get(kind) or [{}])[0]
 
 
@@ -85,7 +83,9 @@ def test_last_words(
     needs="R",
 )
 def test_restart_policies(kube: Client, namespace: str) -> None:
-    """The container fails the first time, succeeds the second time, and then stays."""
+    """The container fails on its first run, succeeds on its second, and keeps running on its
+    third.
+    """
     command = "echo >> /runs/count; case $(wc -l < /runs/count) in 1) exit 1;; 2) exit 0;; esac; sleep 3600"
     mounts = [{"name": "runs", "mountPath": "/runs"}]
     spec = pod(
@@ -346,7 +346,7 @@ def test_second_ephemeral_container(kube: Client, namespace: str) -> None:
 
 
 def received(kube: Client, path: str, protocol: str) -> list[bytes]:
-    """The messages that a websocket brings until the server closes it."""
+    """Open a WebSocket and return the messages received until the server closes it."""
     key = {
         "sec-websocket-key": base64.b64encode(b"conformance test").decode(),
         "sec-websocket-version": "13",
@@ -448,7 +448,7 @@ def test_log_over_websocket(kube: Client, namespace: str) -> None:
     ],
 )
 def test_hooks(kube: Client, namespace: str, hook: str, how: str) -> None:
-    """Another pod hears of it."""
+    """The lifecycle hook sends a request that another pod receives."""
     address = start(kube, namespace, "server", pod(server(8080)))["status"]["podIP"]
     call = f"import urllib.request; urllib.request.urlopen('http://{address}:8080/{hook}')"
     handlers: Json = {

@@ -1,6 +1,4 @@
-"""The world that a container has to itself: its user, its powers, its files, and its share of the
-node.
-"""
+"""Container isolation: the user, privileges, files and resource limits of a container."""
 
 from collections.abc import Callable
 
@@ -58,7 +56,7 @@ def test_user(
 
 
 def powers(kube: Client, namespace: str, **security: object) -> dict[str, str]:
-    """What the kernel says of a process in a container with this security context."""
+    """Return the fields of /proc/self/status in a container with this security context."""
     said = output(kube, namespace, container("cat /proc/self/status", securityContext=security))
     return dict(line.split(":\t", 1) for line in said.splitlines() if ":\t" in line)
 
@@ -134,7 +132,9 @@ def test_host_aliases(kube: Client, namespace: str) -> None:
     needs="R",
 )
 def test_hosts_file(kube: Client, namespace: str) -> None:
-    """The node writes it, unless the container mounts one or the pod shares the node's network."""
+    """The kubelet manages /etc/hosts, unless the container mounts it or the pod uses the host
+    network.
+    """
     volume = {"name": "hosts", "hostPath": {"path": "/etc/hosts", "type": "File"}}
     plain = container("cat /etc/hosts")
     mounting = {
@@ -161,7 +161,7 @@ def test_image_as_volume(kube: Client, namespace: str) -> None:
 
 
 def resources(requests: str, limits: str = "") -> Json:
-    """resources("20m 20Mi", "30m 30Mi"): CPU and memory."""
+    """Build container resources from CPU and memory pairs: `resources("20m 20Mi", "30m 30Mi")`."""
     words = {"requests": requests, "limits": limits}
     return {
         kind: dict(zip(("cpu", "memory"), text.split(), strict=True))
@@ -182,7 +182,9 @@ else cat cpu/cpu.cfs_quota_us cpu/cpu.cfs_period_us memory/memory.limit_in_bytes
 
 
 def check_resized(kube: Client, kubectl: Kubectl, path: str, **wanted: Json) -> None:
-    """The node has done it, without a restart, and the containers feel it."""
+    """Check that the node resized the containers without a restart and that their cgroups
+    changed.
+    """
 
     def amounts(found: Json) -> Json:
         return {

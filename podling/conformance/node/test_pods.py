@@ -1,4 +1,4 @@
-"""The life of a pod: made, changed, counted, moved off its node, ended."""
+"""The pod lifecycle: creation, updates, generations, eviction and deletion."""
 
 import ipaddress
 
@@ -17,7 +17,7 @@ from podling.conformance.workloads import (
 )
 
 STUBBORN = container("trap '' TERM; while :; do sleep 1; done")
-"""Ends only when it is killed: the pod can be looked at while it is being deleted."""
+"""A container that ignores SIGTERM, so that its pod can be inspected while it is being deleted."""
 
 
 def pods(namespace: str) -> str:

@@ -1,4 +1,4 @@
-"""Probes: a container that is not well is replaced, and one that is not ready gets no work."""
+"""Probes: an unhealthy container is restarted, and an unready one receives no traffic."""
 
 from datetime import datetime
 
@@ -9,7 +9,9 @@ from podling.conformance.containers import WHO, start
 from podling.conformance.workloads import condition, container, holds, is_ready, pod
 
 WEB = 'cd "$(mktemp -d)"; touch healthz; (sleep 10; rm healthz) & exec python3 -m http.server --bind "$POD_IP" 8080'
-"""Its /healthz is gone after a while; the server stays."""
+"""A web server command whose /healthz disappears after ten seconds while the server keeps
+running.
+"""
 
 HEALTH = """
 import os, socketserver
@@ -36,7 +38,7 @@ class Health(socketserver.StreamRequestHandler):
 
 socketserver.ThreadingTCPServer((os.environ["POD_IP"], 5000), Health).serve_forever()
 """
-"""grpc.health.v1 in plain HTTP/2, since a node need not have a library for it."""
+"""A grpc.health.v1 server in plain HTTP/2, because a node may not have a gRPC library."""
 
 COMMANDS = {
     "web": WEB.replace("sleep 10", "sleep 3600"),
@@ -62,9 +64,7 @@ def restarts(kube: Client, namespace: str) -> int:
 
 
 def probed(command: str, first: str, then: str) -> Json:
-    """The spec of a pod whose container is up once it passes `first`, and must pass `then` from
-    there on.
-    """
+    """Return a pod spec with the startup probe `first` and the liveness probe `then`."""
     startup = {**PROBES[first], "periodSeconds": 1, "timeoutSeconds": 5, "failureThreshold": 60}
     liveness = {**PROBES[then], "periodSeconds": 1, "timeoutSeconds": 5, "failureThreshold": 2}
     return pod(container(COMMANDS[command], env=WHO, startupProbe=startup, livenessProbe=liveness))

@@ -1,6 +1,6 @@
-"""Pods leave a node with a NoExecute taint when their patience ends.
+"""NoExecute taints: pods are evicted from the node when their toleration expires.
 
-Whatever else runs on the node is evicted too, hence the mark `serial`.
+Everything else on the node is evicted too, so these tests are marked `serial`.
 """
 
 import pytest
@@ -16,7 +16,7 @@ def pods(namespace: str) -> str:
 
 
 def taint(kube: Client, node: str, *taints: Json) -> None:
-    """Puts these taints of the test's own on a node, in place of those it put there before."""
+    """Set the test's own taints on a node, replacing those it set before."""
 
     def change(found: Json) -> None:
         others = [

@@ -1,1 +1,1 @@
-"""What SIG Scheduling asks for: placement, preemption, limit ranges."""
+"""Conformance tests of SIG Scheduling: placement, preemption and LimitRanges."""

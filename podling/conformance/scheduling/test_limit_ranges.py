@@ -1,4 +1,4 @@
-"""Limit ranges: what a container asks for if it says nothing, and what it may ask for."""
+"""LimitRanges: the default and the allowed resource requests of containers."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def resources(cpu: str = "", memory: str = "", storage: str = "") -> Json:
 def create_pod(
     kube: Client, namespace: str, requests: Json, limits: Json | None = None, **query: str
 ) -> Json:
-    """What its container asks for once it is admitted."""
+    """Create a pod and return its container's resources after admission."""
     asked = container(resources={"requests": requests, "limits": limits or {}})
     body = {"metadata": {"generateName": "a-"}, "spec": pod(asked, **NOWHERE)}
     made = kube.create(f"/api/v1/namespaces/{namespace}/pods", body, **query)

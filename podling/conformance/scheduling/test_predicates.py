@@ -1,4 +1,4 @@
-"""Where pods fit: resources, node selectors and host ports."""
+"""Scheduling predicates: resources, node selectors and host ports."""
 
 import pytest
 

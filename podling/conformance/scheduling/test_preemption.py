@@ -1,4 +1,4 @@
-"""Priority: when room is short, pods that matter less make way for those that matter more."""
+"""Preemption: when resources are short, lower-priority pods make way for higher-priority ones."""
 
 import contextlib
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ CLASSES = "/apis/scheduling.k8s.io/v1/priorityclasses"
 
 @contextlib.contextmanager
 def priorities(kube: Client, namespace: str, *values: int) -> Iterator[list[str]]:
-    """Priority classes with these values; yields their names."""
+    """Create PriorityClasses with these values and yield their names."""
     names = [f"{namespace}-{value}" for value in values]
     for name, value in zip(names, values, strict=True):
         kube.create(CLASSES, {"metadata": {"name": name}, "value": value})
@@ -30,8 +30,9 @@ def is_going(kube: Client, path: str) -> bool:
 
 
 def check_preemption(kube: Client, namespace: str, preemptor: Json, into: str) -> None:
-    """Every node is two thirds full. The preemptor needs as much, and only the least important pod
-    makes way.
+    """Check that only the lowest-priority pod is preempted.
+
+    Every node is two thirds full, and the preemptor needs two thirds of a node.
     """
     names, pods = nodes(kube), f"/api/v1/namespaces/{namespace}/pods"
     with resource(kube, 3, *names) as name, priorities(kube, namespace, 1, 100) as (low, medium):
@@ -97,7 +98,7 @@ def test_preemption_by_a_critical_pod(kube: Client, namespace: str) -> None:
     needs="S",
 )
 def test_a_preempted_pod_says_so(kube: Client, namespace: str) -> None:
-    """A finalizer keeps the victim, so that its condition can be read."""
+    """A finalizer keeps the preempted pod around so that its condition can be read."""
     node, pods = nodes(kube)[0], f"/api/v1/namespaces/{namespace}/pods"
     with resource(kube, 1, node) as name, priorities(kube, namespace, 1, 100) as (low, high):
         place(kube, namespace, "victim", taking({name: "1"}, priorityClassName=low))
@@ -119,8 +120,10 @@ def test_a_preempted_pod_says_so(kube: Client, namespace: str) -> None:
     needs="S",
 )
 def test_preemption_among_replica_sets(kube: Client, namespace: str) -> None:
-    """Three ReplicaSets take 950 of a node's 1000, and a pod needs 500. The two least important
-    lose their pod, once: the replacements neither take the room back nor are preempted in turn.
+    """Three ReplicaSets use 950 of a node's 1000 units, and a new pod needs 500.
+
+    The two with the lowest priority lose their pod exactly once: the replacements neither take the
+    room back nor get preempted themselves.
     """
     sets = f"/apis/apps/v1/namespaces/{namespace}/replicasets"
 

@@ -1,1 +1,1 @@
-"""What SIG Storage asks for: volumes, and what the API keeps of them."""
+"""Conformance tests of SIG Storage: volumes and the related API objects."""

@@ -1,5 +1,5 @@
-"""What sig-storage keeps in the API: drivers, classes, attachments, volumes and claims; and data
-that cannot change.
+"""The API objects of SIG Storage: drivers, classes, attachments, volumes, claims, immutable
+data.
 """
 
 import uuid
@@ -14,7 +14,7 @@ STORAGE = "/apis/storage.k8s.io/v1"
 
 
 def check_lifecycle(kube: Client, collection: str, body: Json) -> None:
-    """Created, read, patched, found and deleted; then another: updated, and deleted with its
+    """Create, get, patch, list and delete one object, then update another and delete its
     collection.
     """
     run = f"run-{uuid.uuid4().hex}"
@@ -160,8 +160,8 @@ def test_inline_volumes(kube: Client, namespace: str) -> None:
 
 
 def create_volume(kube: Client, namespace: str, name: str) -> tuple[str, str]:
-    """A volume, and a claim that nothing else can satisfy; their paths, once they are bound to each
-    other.
+    """Create a volume and a claim that only it satisfies, wait until they bind, and return their
+    paths.
     """
     common = {"storageClassName": namespace, "accessModes": ["ReadWriteOnce"]}
     source = {"driver": "example.com", "volumeHandle": "none"}

@@ -1,4 +1,4 @@
-"""ConfigMaps and Secrets as files, in volumes of their own and projected into one with others."""
+"""ConfigMaps and Secrets as files, in their own volumes and in projected volumes."""
 
 import pytest
 
@@ -17,12 +17,11 @@ CASES: dict[str, tuple[Json, Json, str]] = {
     "mapped, user": ({"items": [KEY]}, {"runAsUser": 1000}, "644"),
     "user, group, mode": ({"defaultMode": 0o440}, {"runAsUser": 1000, "fsGroup": 1001}, "440"),
 }
-"""What the volume says, what the pod's security context says, and the mode that the file must have.
-"""
+"""By case: the volume's fields, the pod's security context, and the expected file mode."""
 
 
 def create(kube: Client, namespace: str, kind: str, name: str = "a", value: str = "value") -> str:
-    """A ConfigMap or a Secret; its path."""
+    """Create a ConfigMap or a Secret and return its API path."""
     secret = kind.startswith("secret")
     path = f"/api/v1/namespaces/{namespace}/{'secrets' if secret else 'configmaps'}"
     kube.create(
@@ -36,7 +35,7 @@ def change(kube: Client, path: str, value: str) -> None:
 
 
 def volume(kind: str, name: str = "a", *, defaultMode: int | None = None, **source: object) -> Json:
-    """The volume of a ConfigMap or a Secret: volume("secret in projected", "a", optional=True)."""
+    """Return a ConfigMap or Secret volume: `volume("secret in projected", "a", optional=True)`."""
     of, _, projected = kind.partition(" in ")
     mode = {} if defaultMode is None else {"defaultMode": defaultMode}
     if projected:
@@ -45,7 +44,7 @@ def volume(kind: str, name: str = "a", *, defaultMode: int | None = None, **sour
 
 
 def reading(command: str, *volumes: Json) -> Json:
-    """The container of a pod with these volumes, each at /volumes/NAME."""
+    """Return a container that mounts each of these volumes at /volumes/NAME."""
     mounts = [{"name": one["name"], "mountPath": f"/volumes/{one['name']}"} for one in volumes]
     return container(command, volumeMounts=mounts)
 
@@ -356,7 +355,7 @@ def test_update(kube: Client, namespace: str, kind: str) -> None:
     ],
 )
 def test_optional(kube: Client, namespace: str, kind: str) -> None:
-    """One is deleted, one is changed, and one is made while the pod runs."""
+    """While the pod runs, one optional source is deleted, one is changed and one is created."""
     deleted, changed = (create(kube, namespace, kind, name) for name in ("deleted", "changed"))
     names = ("deleted", "changed", "made")
     volumes = [volume(kind, name, optional=True) for name in names]

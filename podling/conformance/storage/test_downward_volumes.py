@@ -1,4 +1,4 @@
-"""Facts about a pod as files, in a volume of their own and projected into one with others."""
+"""The downward API as files, in its own volume and in projected volumes."""
 
 from math import ceil
 
@@ -15,7 +15,7 @@ RESOURCES = {
 
 
 def volume(projected: bool, item: Json, **fields: object) -> list[Json]:
-    """A volume `v` with one file, `fact`."""
+    """Return a volume list with the downward API volume `v`, which has the single file `fact`."""
     source = {"items": [{"path": "fact", **item}]}
     if projected:
         return [{"name": "v", "projected": {"sources": [{"downwardAPI": source}], **fields}}]

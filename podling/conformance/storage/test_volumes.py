@@ -1,4 +1,4 @@
-"""Volumes that begin empty, many volumes at once, and single files of a volume."""
+"""emptyDir volumes, many volumes at once, and subPath mounts of single files."""
 
 import pytest
 
@@ -12,9 +12,7 @@ MEDIA = {"default": {}, "tmpfs": {"medium": "Memory"}}
 def check_says(
     kube: Client, namespace: str, medium: str, command: str, *wanted: str, **spec: object
 ) -> None:
-    """What a command finds in an empty volume at /v, and the kind of its filesystem if it is one in
-    memory.
-    """
+    """Check a command's output in an emptyDir at /v, and that a memory-backed one is a tmpfs."""
     main = container(
         f"{command}; stat -f -c %T /v", volumeMounts=[{"name": "v", "mountPath": "/v"}]
     )

@@ -1,1 +1,1 @@
-"""Checkers that judge a recorded history of store operations against a model."""
+"""Checkers that verify a recorded history of store operations against a model."""

@@ -1,18 +1,18 @@
-"""What clients saw: operations with the times of their invocation and response.
+"""Histories of client operations, with the times of their invocation and response.
 
     recorder = Recorder(clock)
     reader = RecordingClient("reader-1", recorder, execute, classify)
     await reader.do(RangeRequest(b"a"))
     verdict = check(recorder.history(), StoreModel())
 
-Whatever is not known to have ended is of unknown outcome: it may take effect at any time after its
-invocation, even long after the client gave up, or never. So a client that is cancelled or killed
-in the middle of an operation leaves a valid history. Only a caller that knows that nothing
-happened, and never will, may say FAILED.
+An operation that is not known to have ended has an unknown outcome: it may take effect at any time
+after its invocation, even long after the client gave up, or never. A client that is canceled or
+killed in the middle of an operation therefore leaves a valid history. Record FAILED only if the
+operation certainly had no effect and never will.
 
-All times of one history come from one clock. In a simulation that is virtual time, where many
-things happen at the same instant: the recorder keeps them apart, in the order in which they were
-given.
+All times in a history come from one clock. In a simulation that is virtual time, where many things
+happen at the same instant. The recorder gives them distinct times, in the order in which they were
+recorded.
 """
 
 import math
@@ -24,34 +24,39 @@ from typing import Any
 
 class Outcome(Enum):
     OK = "ok"
-    """The response says what happened."""
+    """The client received a response that says what happened."""
     FAILED = "failed"
-    """For certain, nothing happened nor will: refused before it could."""
+    """The request was rejected early, so it certainly had no effect and never will."""
     UNKNOWN = "unknown"
-    """Timed out, broken off, or its client is gone."""
+    """The request timed out or was interrupted, or its client is gone. It may still take effect."""
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One request of one client."""
+    """One client request in a history, with its timing and outcome."""
 
     client: str
     request: Any
     invoked: float
-    """Seconds, as `returned`."""
+    """Time of the invocation, in seconds on the same clock as `returned`."""
     returned: float = math.inf
-    """Infinity while the outcome is unknown."""
+    """Time of the response. Infinity while the outcome is unknown."""
     response: Any = None
     outcome: Outcome = Outcome.UNKNOWN
     error: str = ""
-    """Why it failed or is unknown."""
+    """The error that explains a failed or unknown outcome."""
 
     def precedes(self, other: "Operation") -> bool:
-        """Whether this one had returned before the other began; if not, either may be first."""
+        """Return whether this operation returned before `other` was invoked.
+
+        If neither precedes the other, they may take effect in either order.
+        """
         return self.returned < other.invoked
 
     def weakened(self) -> "Operation":
-        """The same, had its client not waited for the response."""
+        """Return a copy with an unknown outcome, as if the client had not waited for the
+        response.
+        """
         return replace(self, returned=math.inf, response=None, outcome=Outcome.UNKNOWN)
 
     def __str__(self) -> str:
@@ -64,21 +69,23 @@ class Operation:
 
 
 class Recorder:
-    """Collects the operations of any number of clients of one clock."""
+    """Records the operations of any number of clients that share one clock."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
-        """`clock` returns seconds, from any origin, and never goes back."""
+        """`clock` must be monotonic and return seconds. Its origin does not matter."""
         self._clock = clock
         self._now = -math.inf
         self._operations: list[Operation] = []
 
     def invoke(self, client: str, request: Any) -> int:
-        """To be called before anything is sent. Returns the number of the operation."""
+        """Record an invocation and return the operation's number. Call this before sending
+        anything.
+        """
         self._operations.append(Operation(client, request, self._tick()))
         return len(self._operations) - 1
 
     def returned(self, number: int, response: Any) -> None:
-        """To be called when the response is there."""
+        """Record the response of an operation. Call this once the response has arrived."""
         self._operations[number] = replace(
             self._operations[number],
             returned=self._tick(),
@@ -87,7 +94,7 @@ class Recorder:
         )
 
     def failed(self, number: int, error: str) -> None:
-        """It is certain that nothing happened."""
+        """Record that an operation certainly had no effect."""
         self._operations[number] = replace(
             self._operations[number],
             returned=self._tick(),
@@ -96,15 +103,20 @@ class Recorder:
         )
 
     def unknown(self, number: int, error: str) -> None:
-        """The client gives up; only the reason is noted."""
+        """Record the error with which the client gave up. The outcome stays unknown."""
         self._operations[number] = replace(self._operations[number], error=error)
 
     def may_happen(self, client: str, request: Any) -> None:
-        """From now on, at most once, by itself: the revocation of a lease that was granted."""
+        """Record an operation that may happen by itself, at most once, from now on.
+
+        The example is the revocation of a granted lease when it expires.
+        """
         self.invoke(client, request)
 
     def history(self) -> tuple[Operation, ...]:
-        """In the order of invocation. What is under way is of unknown outcome."""
+        """Return all operations in invocation order. Those still in flight have an unknown
+        outcome.
+        """
         return tuple(self._operations)
 
     def _tick(self) -> float:
@@ -113,9 +125,9 @@ class Recorder:
 
 
 class RecordingClient:
-    """Executes requests and records them.
+    """Executes requests and records them in a history.
 
-    A client does one operation at a time or many; the checkers go by the times alone.
+    A client may run several operations concurrently, because the checkers only look at the times.
     """
 
     def __init__(
@@ -125,15 +137,18 @@ class RecordingClient:
         execute: Callable[[Any], Awaitable[Any]],
         classify: Callable[[Exception], Outcome | None],
     ) -> None:
-        """`classify` returns FAILED or UNKNOWN for an error of `execute`, None if it is no answer
-        of the system at all, but a mistake in the test: such an error is raised."""
+        """`classify` maps an error of `execute` to FAILED or UNKNOWN.
+
+        It returns None for an error that comes from a mistake in the test and not from the system
+        under test. Such an error is raised.
+        """
         self.name = name
         self._recorder = recorder
         self._execute = execute
         self._classify = classify
 
     async def do(self, request: Any) -> Any:
-        """The response, or None if there was none."""
+        """Execute and record `request`. Return the response, or None if there was none."""
         number = self._recorder.invoke(self.name, request)
         try:
             response = await self._execute(request)

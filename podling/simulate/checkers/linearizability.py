@@ -1,14 +1,14 @@
-"""Whether what clients saw can be explained by one order of their operations.
+"""Linearizability checker: can one order of the operations explain everything the clients saw?
 
-A history is linearizable (Herlihy and Wing, 1990) if its operations can be put in one order, each
-after those that had returned before it was invoked, in which a sequential `Model` answers what the
-clients were answered. `check` searches for that order as Wing and Gong (1993) do, and remembers
-with Lowe (2017) which pairs of operations done and state led nowhere. Operations that a model puts
-into different partitions cannot influence each other and are searched on their own (Horn and
-Kroening, 2015).
+A history is linearizable (Herlihy and Wing, 1990) if its operations can be put in one order in
+which each follows those that returned before it was invoked, and in which a sequential `Model`
+gives the responses that the clients received. `check` searches for that order with the algorithm of
+Wing and Gong (1993). Following Lowe (2017), it remembers which combinations of completed operations
+and state were dead ends. Operations that the model puts into different partitions cannot influence
+each other and are searched separately (Horn and Kroening, 2015).
 
-The search is exponential in the worst case, above all in the number of unknown outcomes; for
-histories whose responses carry the store's revision, `revision_order` needs no search.
+The search is exponential in the worst case, mainly in the number of unknown outcomes. If the
+responses carry the store's revision, use `revision_order`, which needs no search.
 """
 
 import math
@@ -19,43 +19,51 @@ from typing import Any, NamedTuple, Protocol
 from podling.simulate.checkers.histories import Operation, Outcome
 
 ATTEMPT_STATES = 10_000
-"""Bound on the work for one attempt at a shorter explanation."""
+"""Maximum number of search states for one attempt to shorten the explanation of a violation."""
 EXPLANATION_STATES = 50_000
-"""Bound on the work for all of them: about a second."""
+"""Maximum number of search states for all such attempts together, about one second of work."""
 ORDER_SHOWN = 5
-"""How much of the end of the longest order is shown."""
+"""Number of operations from the end of the longest valid order that a verdict shows."""
 OPERATIONS_SHOWN = 30
-"""Lines of a verdict at most."""
+"""Maximum number of operations that a verdict lists."""
 
 
 class Model(Protocol):
-    """A sequential object: what one client alone would see."""
+    """A sequential specification: how the system behaves with a single client."""
 
     def initial(self) -> Hashable: ...
 
     def partition(self, request: Any) -> Hashable:
-        """Requests of different partitions must neither change nor read the same part of the
-        state. A constant, if there are no parts."""
+        """Return the partition of `request`, or a constant if the state is not partitioned.
+
+        Requests of different partitions must neither change nor read the same part of the state.
+        """
         ...
 
     def apply(self, state: Any, request: Any) -> tuple[Hashable, Any]:
-        """The state after, and the response. Deterministic; `state` stays as it is."""
+        """Return the new state and the response. Must be deterministic and must not modify
+        `state`.
+        """
         ...
 
     def agrees(self, expected: Any, observed: Any) -> bool:
-        """Whether a client that saw `observed` can have been answered `expected`."""
+        """Return whether the response a client `observed` is consistent with the model's `expected`
+        one.
+        """
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What a checker found. True if the history is all right."""
+    """The result of a check. It is truthy if the history is linearizable."""
 
     linearizable: bool
     reason: str = ""
-    """In words, why not."""
+    """A description of why the history is not linearizable."""
     operations: tuple[Operation, ...] = ()
-    """The fewest found whose responses cannot go together; they are lines of `str`."""
+    """The smallest set found of operations with contradictory responses. `str` prints one per
+    line.
+    """
 
     def __bool__(self) -> bool:
         return self.linearizable
@@ -71,29 +79,29 @@ class Verdict:
 
 
 class _Search(NamedTuple):
-    """How a search ended."""
+    """The result of one search for a valid order."""
 
     found: bool | None
-    """None if it was given up."""
+    """Whether a valid order exists. None if the search gave up at its limit."""
     longest: tuple[int, ...]
-    """The order that explains the most responses, by number; all if found."""
+    """Operation numbers of the order that explains the most responses (all of them if `found`)."""
     state: Any
-    """The state after it."""
+    """The model state after the order in `longest`."""
     states: int
-    """How many were looked at."""
+    """The number of search states visited."""
 
 
 class _Step(NamedTuple):
-    """One way to explain some of the operations."""
+    """A search state: a valid order of some of the operations."""
 
     done: int
-    """A bit for each operation in the order."""
+    """A bit set of the operations that are in the order."""
     state: Any
     number: int
-    """The last in the order."""
+    """The number of the last operation in the order."""
     before: "_Step | None"
     explained: int
-    """How many of the order have a known response."""
+    """The number of operations in the order whose response is known."""
 
     def order(self) -> tuple[int, ...]:
         numbers = list[int]()
@@ -105,10 +113,10 @@ class _Step(NamedTuple):
 
 
 class _Seen:
-    """What the search need not look at again.
+    """The search states already visited, which need not be explored again.
 
-    Of two orders with the same state and the same known operations, the one that needed fewer of
-    those of unknown outcome can be continued wherever the other can.
+    If two orders have the same model state and the same operations with known outcome, the one that
+    used fewer operations with unknown outcome can be continued wherever the other can.
     """
 
     def __init__(self, known: int) -> None:
@@ -117,7 +125,9 @@ class _Seen:
         self.size = 0
 
     def add(self, done: int, state: Hashable) -> bool:
-        """False if this, or better, was seen before."""
+        """Record a search state. Return False if it, or one that subsumes it, was visited
+        before.
+        """
         masks = self._unknown.setdefault((done & self._known, state), [])
         unknown = done & ~self._known
         if any(mask & unknown == mask for mask in masks):
@@ -128,9 +138,10 @@ class _Seen:
 
 
 def check(history: Sequence[Operation], model: Model, *, explain: bool = True) -> Verdict:
-    """Judge a history. Failed operations are left out; unknown ones happen once or never.
+    """Check a history for linearizability against `model`.
 
-    To `explain` a refusal takes more searches, up to a bound.
+    Failed operations are ignored, and those with unknown outcome happen once or never. With
+    `explain`, a bounded number of further searches narrows a violation down to a few operations.
     """
     partitions: dict[Hashable, list[Operation]] = {}
     for operation in _in_order(history):
@@ -144,12 +155,12 @@ def check(history: Sequence[Operation], model: Model, *, explain: bool = True) -
 
 
 def _in_order(operations: Iterable[Operation]) -> list[Operation]:
-    """As the search wants them: known ones first, then by invocation."""
+    """Sort operations as the search expects: known outcomes first, then by invocation time."""
     return sorted(operations, key=lambda each: (each.outcome is not Outcome.OK, each.invoked))
 
 
 def _search(operations: Sequence[Operation], model: Model, limit: float = math.inf) -> _Search:
-    """Depth first over what may come next. `operations` are in the order of `_in_order`."""
+    """Search depth first for a valid order. `operations` must be sorted by `_in_order`."""
     count = sum(each.outcome is Outcome.OK for each in operations)
     known = (1 << count) - 1
     best = step = _Step(0, model.initial(), -1, None, 0)
@@ -180,10 +191,11 @@ def _search(operations: Sequence[Operation], model: Model, limit: float = math.i
 
 
 def _candidates(operations: Sequence[Operation], known: int, done: int) -> list[int]:
-    """What can come next: everything invoked before the first of the rest returned.
+    """Return the operations that may come next: those invoked before any remaining one returned.
 
-    `operations` are `known` ones, then those of unknown outcome, each in the order of invocation.
-    Those that returned first are tried first, unknown outcomes last: a guess that is often right.
+    `operations` holds `known` operations with known outcome, then those with unknown outcome, each
+    group in invocation order. Operations that returned first are tried first and unknown outcomes
+    last, a heuristic that is often right.
     """
     number = (~done & (done + 1)).bit_length() - 1  # the first that is not done
     deadline, found = math.inf, list[int]()
@@ -202,7 +214,7 @@ def _candidates(operations: Sequence[Operation], known: int, done: int) -> list[
 
 
 def _explain(operations: Sequence[Operation], model: Model) -> Verdict:
-    """Say of a history without an order which few of its responses cannot go together."""
+    """Return a verdict that names a few contradictory responses of a non-linearizable history."""
 
     left = EXPLANATION_STATES
 
@@ -234,8 +246,11 @@ def _explain(operations: Sequence[Operation], model: Model) -> Verdict:
 def _cut(
     operations: Sequence[Operation], refuses: Callable[[Sequence[Operation]], bool]
 ) -> Sequence[Operation]:
-    """Up to the first response that cannot be explained: what came later is left out, what was
-    under way then is of unknown outcome. No prefix of a linearizable history is refused."""
+    """Truncate a history at the first response that cannot be explained.
+
+    Later operations are dropped, and those in flight at that time get an unknown outcome. This is
+    sound because every prefix of a linearizable history is linearizable.
+    """
     moments = sorted(each.returned for each in operations if each.outcome is Outcome.OK)
 
     def until(moment: float) -> list[Operation]:
@@ -259,10 +274,10 @@ def _cut(
 def _weaken(
     operations: Sequence[Operation], refuses: Callable[[Sequence[Operation]], bool]
 ) -> Sequence[Operation]:
-    """Forget the responses that are not needed for the refusal, in ever smaller pieces.
+    """Discard the responses that the violation does not depend on, in ever smaller chunks.
 
-    To forget a response makes a history easier to explain, never harder: what is still refused
-    with all others forgotten is to blame.
+    Discarding a response only makes a history easier to explain. The responses that remain when no
+    more can be discarded are the cause of the violation.
     """
     size = len(operations) // 2 or 1
     while size:
@@ -290,7 +305,9 @@ class Write(NamedTuple):
 
 
 class CompareAndSet(NamedTuple):
-    """Answered with whether the key had the value expected, and has the new one now."""
+    """A request that sets `key` to `value` if it holds `expected`. The response is whether it
+    did.
+    """
 
     key: Hashable
     expected: Hashable
@@ -298,7 +315,7 @@ class CompareAndSet(NamedTuple):
 
 
 class Registers:
-    """A `Model` of registers by key, each on its own."""
+    """A `Model` of independent registers, one per key."""
 
     def __init__(self, first: Hashable = None) -> None:
         self._first = first

@@ -1,21 +1,20 @@
-"""Linearizability of a store that counts its writes, without a search.
+"""A linearizability checker that uses the store's revisions instead of a search.
 
-etcd reports in each response the revision of the store, and each write makes the next one. So the
-order of all operations is in the history itself, and three things remain to be seen:
+Every etcd response reports the store's revision, and every write creates the next revision. The
+history therefore contains the order of all operations, and three things remain to be checked:
 
-* it agrees with real time: no operation is at an older revision than one that had returned before
-  it was invoked;
-* in this order, each response is that of the `store_model`: transactions, ranges and deletions
-  over many keys included;
-* each revision was made by exactly one write: one that was acknowledged, or one of unknown outcome
-  that fits what was seen of this revision in reads and watches. A revision that no operation can
-  have made is a write that happened twice, or that was refused and happened all the same.
+* The order agrees with real time: no operation has an older revision than one that returned before
+  it was invoked.
+* In this order, each response matches that of `store_model`, including transactions, ranges and
+  multi-key deletions.
+* Each revision was created by exactly one write: an acknowledged one, or one with unknown outcome
+  that matches what reads and watches saw of the revision. A revision that no operation can have
+  created means that a write was applied twice, or was rejected and applied anyway.
 
-That takes near-linear time for any number of operations, as long as what was seen distinguishes
-writes of unknown outcome apart: let every put have a value of its own. Where it does not, all that
-fit are tried.
+This takes near-linear time as long as writes with unknown outcome can be told apart, so give every
+put a unique value. Otherwise every matching write is tried.
 
-The history must hold every operation that can write, the revocation of expired leases included
+The history must contain every operation that can write, including the revocation of expired leases
 (`Recorder.may_happen`).
 """
 
@@ -49,20 +48,20 @@ def check_revisions(
     events: Iterable[Event] = (),
     timeline: Timeline | None = None,
 ) -> Verdict:
-    """Judge a history of requests in etcd's terms. Other requests than those on keys and the
-    revocation of leases are left out.
+    """Check a history of etcd requests for linearizability.
 
-    `events` is what watches were sent, in any order. `timeline` is the store before the history
-    began; afterwards it is the store at the end.
+    Only key-value requests and lease revocations are considered. `events` holds the events that
+    watches received, in any order. `timeline` is the store's content before the history began, and
+    is advanced to its content at the end.
     """
     return RevisionOrder(timeline).judge(history, events)
 
 
 class RevisionOrder:
-    """Judges a long history part by part.
+    """Checks a long history for linearizability in consecutive parts.
 
-    All that is known to have returned in one part did so before the next part began; what is of
-    unknown outcome may still happen in any later part.
+    Every operation with a known outcome must have returned before the next part began. Operations
+    with unknown outcome may still take effect in any later part.
     """
 
     def __init__(self, timeline: Timeline | None = None) -> None:
@@ -70,7 +69,7 @@ class RevisionOrder:
         self._pending = list[Operation]()
 
     def judge(self, history: Sequence[Operation], events: Iterable[Event] = ()) -> Verdict:
-        """Of the next part. After a refusal there is no next one."""
+        """Check the next part of the history. Do not call this again after a violation."""
         judged = self._pending + [
             each
             for each in history
@@ -86,7 +85,7 @@ class RevisionOrder:
 
 
 def _made_its_revision(response: Any) -> bool:
-    """Whether the operation wrote, as far as the response shows."""
+    """Return whether the response shows that the operation wrote something."""
     if isinstance(response, TxnResponse):
         return any(_made_its_revision(each) for each in response.responses)
     if isinstance(response, DeleteRangeResponse):
@@ -101,7 +100,11 @@ def may_be_stale(request: Any) -> bool:
 
 
 def _check_real_time(history: Sequence[Operation]) -> tuple[list[int], Verdict | None]:
-    """For each operation, the newest revision that was known before it was invoked."""
+    """Check that revisions agree with real time.
+
+    Return, for each operation, the newest revision known before it was invoked, and a verdict if
+    there is a violation.
+    """
     floors = [0] * len(history)
     invocations = sorted(range(len(history)), key=lambda number: history[number].invoked)
     returns = iter(
@@ -137,16 +140,16 @@ def _check_real_time(history: Sequence[Operation]) -> tuple[list[int], Verdict |
 
 
 class _Unknown:
-    """The operations of unknown outcome, by what can be seen of them."""
+    """The operations with unknown outcome, indexed by the keys and values they would write."""
 
     def __init__(self) -> None:
         self.placed = set[int]()
-        """By identity, those that are taken to have happened."""
+        """The `id()` of each operation that is currently assumed to have taken effect."""
         self._all = list[tuple[int, Operation]]()
         self._by_put: dict[tuple[bytes, bytes | None], list[tuple[int, Operation]]] = {}
 
     def add(self, floor: int, operation: Operation) -> None:
-        """It happened after revision `floor`, or never."""
+        """Add an operation that took effect after revision `floor`, or never."""
         self._all.append((floor, operation))
         for put in _puts(operation.request):
             value = None if put.ignore_value else put.value
@@ -156,7 +159,9 @@ class _Unknown:
         return [each for _, each in self._all if id(each) not in self.placed]
 
     def candidates(self, revision: int, saw: Iterable[KeyValue]) -> Iterator[Operation]:
-        """Those that may have made `revision`, of which the records `saw` are known."""
+        """Yield the operations that may have created `revision`, given the records `saw` observed
+        at it.
+        """
         found = self._all
         for kv in saw:
             if kv.version:
@@ -169,7 +174,7 @@ class _Unknown:
 
 
 class _Replay:
-    """One history in the order of its revisions."""
+    """Replays one history against the model in revision order."""
 
     def __init__(
         self,
@@ -184,7 +189,9 @@ class _Replay:
         self._others: dict[int, list[Operation]] = {}
         self._unknown = _Unknown()
         self._seen: dict[int, dict[KeyValue, Operation | None]] = {}
-        """What was seen of each revision, and one who saw it; None is a watch."""
+        """Per revision, the records observed and one operation that observed each (None for a
+        watch).
+        """
         for floor, operation in zip(floors, history, strict=True):
             if operation.outcome is not Outcome.OK:
                 self._unknown.add(floor, operation)
@@ -200,7 +207,7 @@ class _Replay:
             self._seen.setdefault(kv.mod_revision, {}).setdefault(kv, None)
         self._last = max(self._first, *self._writes, *self._others, *self._seen, 0)
         self._chosen = list[Operation]()
-        """The operations that made each revision after the first, as far as tried now."""
+        """The operations currently assumed to have created each revision after the first."""
         self._deepest = -1
         self._verdict = Verdict(True)
 
@@ -230,11 +237,15 @@ class _Replay:
         return self._verdict
 
     def still_unknown(self) -> list[Operation]:
-        """What has not happened in the order found."""
+        """Return the operations with unknown outcome that did not take effect in the order
+        found.
+        """
         return self._unknown.left()
 
     def _check_beginning(self) -> Verdict | None:
-        """Nothing but a read that may be stale is older than the timeline."""
+        """Check that only reads allowed to be stale have a revision from before the timeline's
+        start.
+        """
         early = [each for r, made in self._writes.items() if r <= self._first for each in made]
         for revision, answered in self._others.items():
             if revision < self._first:
@@ -245,12 +256,14 @@ class _Replay:
         return Verdict(False, reason, tuple(early[:1]))
 
     def _note(self, revision: int, problem: Verdict) -> None:
-        """Of all attempts, the one that came farthest is reported."""
+        """Remember `problem` if this attempt got further than any other. Only that one is
+        reported.
+        """
         if revision > self._deepest:
             self._deepest, self._verdict = revision, problem
 
     def _options(self, revision: int) -> Iterator[Operation]:
-        """The operations that can have made `revision`."""
+        """Yield the operations that may have created `revision`."""
         writes = self._writes.get(revision, [])
         if len(writes) > 1:
             reason = f"{len(writes)} writes say that they made revision {revision}"
@@ -283,7 +296,9 @@ class _Replay:
         return bool(changes) and set(self._seen.get(revision, ())) <= set(changes.values())
 
     def _make(self, revision: int, write: Operation) -> Verdict | None:
-        """Carry `write` out, and hold what was seen against it."""
+        """Apply `write` to the model and compare the result with what clients observed of
+        `revision`.
+        """
         evaluation = Evaluation(self._timeline, write.request)
         if not evaluation.changes:
             reason = f"revision {revision} cannot have been made by a write that changes nothing"
@@ -305,7 +320,7 @@ class _Replay:
         return self._read_at(revision)
 
     def _read_at(self, revision: int) -> Verdict | None:
-        """Hold everything that was answered at `revision` against the store as it was then."""
+        """Compare every response at `revision` with the model's content at that revision."""
         maker = self._chosen[-1] if self._chosen else None
         for operation in self._others.get(revision, ()):
             if operation is maker:
@@ -318,7 +333,9 @@ class _Replay:
         return None
 
     def _mismatch(self, where: str, operation: Operation, expected: Any) -> Verdict:
-        """Describe what would have been answered, and who wrote what is missing in the answer."""
+        """Return a verdict with the expected response and the writer of a record the response
+        lacks.
+        """
         observed = set(_records(operation.request, operation.response))
         missing = [kv for kv in _records(operation.request, expected) if kv not in observed]
         newest = max((kv.mod_revision for kv in missing), default=0)
@@ -330,7 +347,7 @@ class _Replay:
 
 
 def _puts(request: Any) -> Iterator[PutRequest]:
-    """Every put that is or may be carried out."""
+    """Yield every put in `request`, including those in both branches of a transaction."""
     if isinstance(request, PutRequest):
         yield request
     elif isinstance(request, TxnRequest):
@@ -339,7 +356,7 @@ def _puts(request: Any) -> Iterator[PutRequest]:
 
 
 def _records(request: Any, response: Any) -> Iterator[KeyValue]:
-    """Every record in a response, whole."""
+    """Yield every complete key-value record in a response."""
     if isinstance(request, RangeRequest) and isinstance(response, RangeResponse):
         if not request.keys_only:
             yield from response.kvs

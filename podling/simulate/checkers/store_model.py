@@ -1,9 +1,9 @@
-"""What one client alone would see of an etcd store: the oracle that histories are judged by.
+"""A sequential model of an etcd store: the oracle that histories are checked against.
 
-Written after etcd's API reference, apart from the store's own machine and as plainly as can be, so
-that the two have no mistake in common: the state is the log of all records ever made, and
-everything else is looked up in it. It knows no compaction and no errors: requests that were
-refused are left out of histories.
+It was written from etcd's API reference, independently of the store's state machine and as simply
+as possible, so that the two share no bugs. The state is the log of all records ever written, and
+everything else is looked up in it. The model has no compaction and no errors, because rejected
+requests are left out of histories.
 """
 
 import bisect
@@ -30,42 +30,44 @@ from podling.controlplane.store.requests import (
 )
 
 FIRST_REVISION = 1
-"""Of a store in which nothing was ever written."""
+"""The revision of a store that has never been written to."""
 
 _ABSENT = KeyValue(b"", b"", 0, 0, 0, 0)
 
 
 class _Refused(Exception):
-    """In this state, the request is an error."""
+    """The store would reject the request in this state."""
 
 
 class Records(Protocol):
-    """All that was ever written."""
+    """Read access to every record ever written to the model store."""
 
     @property
     def revision(self) -> int: ...
 
     def range(self, key: bytes, range_end: bytes, revision: int) -> list[KeyValue]:
-        """The keys that lived at `revision`, in order."""
+        """Return the records in the range that existed at `revision`, sorted by key."""
         ...
 
 
 def within(key: bytes, first: bytes, range_end: bytes) -> bool:
-    """Whether `key` is in etcd's [first, range_end)."""
+    """Return whether `key` is in the range [first, range_end), with etcd's range conventions."""
     if not range_end:
         return key == first
     return key >= first and (range_end == NO_END or key < range_end)
 
 
 class Evaluation:
-    """One request carried out: its response, and the changes that make the next revision."""
+    """The result of running one request on the model: its response and the next revision's
+    changes.
+    """
 
     def __init__(self, records: Records, request: Any) -> None:
         self._records = records
         self._next = records.revision + 1
         self._changes: dict[bytes, KeyValue] = {}
         self.response: Any
-        """None if the store would have refused."""
+        """The expected response, or None if the store would reject the request."""
         try:
             self.response = self._execute(request)
         except _Refused:
@@ -78,7 +80,7 @@ class Evaluation:
 
     @property
     def revision(self) -> int:
-        """That of the store afterwards."""
+        """The store's revision after the request."""
         return self._next if self._changes else self._records.revision
 
     def _execute(self, request: Any) -> Any:
@@ -153,7 +155,9 @@ class Evaluation:
         return doomed
 
     def _txn(self, request: TxnRequest) -> TxnResponse:
-        """All comparisons, those of nested transactions too, are with the state before."""
+        """Run a transaction. All comparisons, also nested ones, see the state from before the
+        request.
+        """
         compared = all(self._holds(compare) for compare in request.compare)
         responses = [
             self._execute(operation)
@@ -190,8 +194,10 @@ def _relation(result: CompareResult) -> Callable[[Any, Any], bool]:
 
 
 def comparable(response: Any) -> Any:
-    """A response as it is compared: lists are tuples, and what is nested has no revision of its
-    own (etcd fills it in at some places and not at others)."""
+    """Normalize a response for comparison.
+
+    Lists become tuples. Nested responses lose their revision, which etcd fills in inconsistently.
+    """
     if isinstance(response, TxnResponse):
         nested = tuple(comparable(each._replace(revision=0)) for each in response.responses)
         return response._replace(responses=nested)
@@ -203,7 +209,7 @@ def comparable(response: Any) -> Any:
 
 
 class Log(NamedTuple):
-    """`Records` as a value: slow, and good for a few dozen of them."""
+    """An immutable implementation of `Records`. It is slow, and only suits a few dozen records."""
 
     revision: int = FIRST_REVISION
     entries: tuple[KeyValue, ...] = ()
@@ -218,9 +224,9 @@ class Log(NamedTuple):
 
 
 class StoreModel:
-    """A `Model` of the whole store for the search of `linearizability`.
+    """A `Model` of the whole store, for the search in `linearizability`.
 
-    Serializable reads are to be left out: they need not be linearizable.
+    Leave serializable reads out of the history, because they need not be linearizable.
     """
 
     def __init__(self, first: Log = Log()) -> None:  # noqa: B008 - a value
@@ -230,7 +236,9 @@ class StoreModel:
         return self._first
 
     def partition(self, request: Any) -> Hashable:
-        """One revision counts for all keys."""
+        """Return a constant: all keys share one revision counter, so there is only one
+        partition.
+        """
         return None
 
     def apply(self, state: Log, request: Any) -> tuple[Log, Any]:
@@ -242,10 +250,12 @@ class StoreModel:
 
 
 class Timeline:
-    """`Records` that grow: by key, and can be taken back."""
+    """A mutable implementation of `Records`, indexed by key, that can be extended and rolled
+    back.
+    """
 
     def __init__(self, records: Iterable[KeyValue] = (), revision: int = FIRST_REVISION) -> None:
-        """Begins with `records`, the keys that live at `revision`."""
+        """Start with `records`, the keys that exist at `revision`."""
         self.revision = revision
         self._keys = list[bytes]()
         self._of_key: dict[bytes, list[KeyValue]] = {}
@@ -265,21 +275,21 @@ class Timeline:
         return [kv for kv in found if kv.version]
 
     def extend(self, changes: Mapping[bytes, KeyValue]) -> None:
-        """The next revision."""
+        """Append the next revision, which consists of `changes`."""
         self.revision += 1
         self._at[self.revision] = tuple(changes)
         for kv in changes.values():
             self._append(kv)
 
     def take_back(self, revision: int) -> None:
-        """Forget everything after `revision`."""
+        """Roll back every change after `revision`."""
         while self.revision > revision:
             for key in self._at.pop(self.revision):
                 self._of_key[key].pop()
             self.revision -= 1
 
     def changed_at(self, revision: int) -> dict[bytes, KeyValue]:
-        """What `revision` changed."""
+        """Return the records that `revision` wrote, by key."""
         return {key: self._find(key, revision) for key in self._at.get(revision, ())}
 
     def _append(self, kv: KeyValue) -> None:

@@ -1,4 +1,4 @@
-"""Certificates for a simulation, which protect nothing: one key serves for all."""
+"""Certificates for simulations. They all use the same key and provide no security."""
 
 from datetime import UTC, datetime
 
@@ -9,7 +9,7 @@ from podling.simulate.api_server import KEY
 
 
 def authority() -> str:
-    """The self-signed certificate of the cluster's CA, as PEM."""
+    """Return the self-signed certificate of the cluster's CA, as PEM."""
     name = x509.Name.from_rfc4514_string("CN=simulation")
     begin, end = (datetime(year, 1, 1, tzinfo=UTC) for year in (2000, 2100))
     builder = x509.CertificateBuilder(name, name, KEY.public_key(), 1, begin, end)

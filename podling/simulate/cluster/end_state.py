@@ -1,6 +1,7 @@
-"""What must be the same in every run of a scenario, whatever the faults were. Pure.
+"""Reduces a cluster's objects to facts that must be equal in every run of a scenario. No I/O.
 
-Uids, times, addresses, generated names and the choice of nodes differ between runs.
+UIDs, times, addresses, generated names and the choice of nodes differ between runs and are left
+out.
 """
 
 from collections import Counter
@@ -12,17 +13,17 @@ from podling.kube.objects.meta import Object
 IGNORED = frozenset(
     {"managedFields", "generation", "observedGeneration", "allocatable", "lastScaleTime"}
 )
-"""Fields that are not compared, with all that is below them."""
+"""Fields that are not compared, including everything nested in them."""
 COMPARED_TEXTS = frozenset({
     "completedIndexes", "currentRevision", "deployment.kubernetes.io/revision", "effect",
     "failedIndexes", "finalizers", "image", "key", "kind", "lastScheduleTime", "phase", "pods",
     "resources", "status", "storage", "type", "updateRevision",
 })  # fmt: skip
-"""Of other strings only the presence is compared."""
+"""String fields whose values are compared. Other string fields are only compared by presence."""
 
 
 def identity(obj: Object) -> str:
-    """Kind and key without the random part of a name: `Pod default/web-*`."""
+    """Return an object's kind and key without the random part of its name: `Pod default/web-*`."""
     name = meta.name(obj)
     if prefix := meta.metadata(obj).get("generateName"):
         is_ordinal = (meta.controller_of(obj) or {}).get("kind") == "StatefulSet"
@@ -37,7 +38,7 @@ def identity(obj: Object) -> str:
 
 
 def facts(objects: Iterable[Object]) -> Counter[str]:
-    """A line for each field, such as `Job default/work .status.succeeded=6`."""
+    """Return one line per compared field, such as `Job default/work .status.succeeded=6`."""
     return Counter(line for obj in objects for line in _lines(f"{identity(obj)} ", "", obj))
 
 

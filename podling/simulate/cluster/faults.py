@@ -1,8 +1,8 @@
-"""What goes wrong for a scheduler and its controllers, decided by an rng.
+"""Random faults injected into the scheduler and the controllers of a simulated cluster.
 
-Faults strike at writes, where they matter: the process is killed just before or just after one,
-or the request or its response is lost, or the wall clock jumps. Each watch lags on its own, so
-that caches disagree.
+Faults are injected at writes, where they matter: the process is killed just before or after the
+write, the request or its response is lost, or the wall clock jumps. Each watch lags independently,
+so that caches disagree.
 """
 
 import asyncio
@@ -24,24 +24,32 @@ from podling.simulate.cluster.wall_clock import SteppingClock
 from podling.simulate.traces import Trace
 
 LATENCY = (0.001, 0.01)
-"""Least and most seconds of a request, and of a piece of a watch that does not lag."""
+"""Minimum and maximum latency in seconds of a request, and of a watch chunk that does not lag."""
 LAG = 8.0
-"""Seconds that a watch lags at most."""
+"""Maximum lag of a watch, in seconds."""
 CONGESTION = 0.01
-"""Seconds after a fault in which half of all events lag: together the two do the most harm."""
+"""Seconds after a fault during which half of all events lag. The combination does the most harm."""
 OUTAGE = 25.0
-"""Seconds that a partition lasts: longer than a leader's lease."""
+"""Duration of a network partition in seconds. It is longer than a leader election lease."""
 CLOCK_JUMP = (3.0, 30.0)
-"""Least and most seconds of a step back or a sleep. The scenario `clock-jumps` has those of hours,
-which change what should happen."""
+"""Minimum and maximum seconds of a backward clock step or a machine sleep.
+
+Jumps of hours change the expected outcome, so only the `clock-jumps` scenario has them.
+"""
 IDLE_WATCH = {"timeoutSeconds": "1000000", "allowWatchBookmarks": "false"}
-"""While there are no faults: renewing seventy watches would be most of what a quiet day costs."""
+"""Watch parameters used while there are no faults.
+
+Without them, renewing seventy watches would be most of the cost of simulating an idle day.
+"""
 KILL_CHANCE = 0.2
-"""At a controller's write; divided by ten each time, so that the rare writers get their share."""
+"""Probability of killing a controller at a write.
+
+It is divided by ten after each kill of that controller, so that rare writers get their share.
+"""
 
 
 class Fault(StrEnum):
-    """What may happen at one write."""
+    """A fault that can be injected at a write."""
 
     KILL_BEFORE = "kill-before"
     KILL_AFTER = "kill-after"
@@ -64,7 +72,7 @@ WEIGHTS = {
 
 
 class Faults:
-    """Decides for all replicas. Each seed has rates of its own."""
+    """Decides which faults to inject, for all replicas. The fault rates depend on the seed."""
 
     def __init__(self, rng: Random, trace: Trace, clock: SteppingClock) -> None:
         self._clock = clock
@@ -77,7 +85,7 @@ class Faults:
         self.writers: set[str] = set()
         """The controllers that have written while faults were active."""
         self.killed: Counter[str] = Counter()
-        """By the controller that was writing."""
+        """The number of kills, by the controller that was writing at the time."""
 
     def latency(self) -> float:
         return self._rng.uniform(*LATENCY)
@@ -88,7 +96,7 @@ class Faults:
         return self._rng.uniform(0, LAG) if lags else self.latency()
 
     def at(self, controller: str, request: HttpRequest) -> Fault | None:
-        """What happens to this request."""
+        """Return the fault to inject at this request, or None."""
         routine = "/leases" in request.path or "/events" in request.path
         if not self.active or request.method == "GET" or routine:
             return None
@@ -108,7 +116,7 @@ class Faults:
 
 
 class FaultyLink(ApiLink):
-    """Carries out what `Faults` decides."""
+    """An `ApiLink` that injects the faults that `Faults` chooses."""
 
     def __init__(self, transport: Transport, faults: Faults, kill: Callable[[], None]) -> None:
         """`kill` ends the process that sends through this link."""
@@ -147,7 +155,7 @@ class FaultyLink(ApiLink):
 
 
 def _controller() -> str:
-    """The owner of the running task, which is named like `job/worker-0`."""
+    """Return the name of the controller that runs the current task: `job` for `job/worker-0`."""
     task = asyncio.current_task()
     owner, named, _ = (task.get_name() if task else "").partition("/")
     return owner if named else "unnamed"

@@ -1,6 +1,7 @@
-"""Bugs that the simulation must find; each is harmless as long as nothing fails.
+"""Deliberate bugs that the simulation must detect. Each is harmless as long as nothing fails.
 
-They replace parts where a replica is wired, so the controllers' own code knows nothing of them.
+They are injected by replacing classes when a replica is assembled, so the controllers' own code
+does not know about them.
 """
 
 from collections.abc import Mapping
@@ -24,7 +25,7 @@ class ReplicaClasses:
 
 
 class _LostMeansFailed(Client):
-    """Takes a create without a response for one that did not happen."""
+    """A buggy client that assumes a create did not happen if its response was lost."""
 
     async def create(self, kind: Kind, obj: Object, namespace: str = "") -> Object:
         try:
@@ -34,7 +35,7 @@ class _LostMeansFailed(Client):
 
 
 class _LostMeansDeleted(Client):
-    """Takes a delete without a response for one that happened."""
+    """A buggy client that assumes a delete did happen if its response was lost."""
 
     async def delete(self, kind: Kind, name: str, namespace: str = "", **options: Any) -> Object:
         try:
@@ -44,7 +45,7 @@ class _LostMeansDeleted(Client):
 
 
 class _StaleLeader(StandbyInformers):
-    """Begins to lead with its caches as they are."""
+    """Buggy standby informers that let a new leader start work without refreshing its caches."""
 
     async def lead(self) -> None:
         await self._start_once()

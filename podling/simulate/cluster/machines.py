@@ -1,6 +1,6 @@
-"""The nodes of a simulation: hollow kubelets, as the instances of a cloud provider.
+"""The nodes of a simulation: hollow kubelets that act as the instances of a cloud provider.
 
-No program runs, so a pod's annotations say what its containers do.
+No real programs run, so a pod's annotations specify how its containers behave.
 """
 
 import asyncio
@@ -25,24 +25,26 @@ from podling.simulate.hollow_nodes import HollowNodesConfig, kubelet_configs
 from podling.simulate.runtime import MemoryRuntime
 
 RUNS_FOR = "simulate.podling.io/seconds"
-"""After which the containers exit; without it they run until they are stopped."""
+"""Pod annotation: seconds after which its containers exit. Without it they run until stopped."""
 EXIT_CODES = "simulate.podling.io/exit-codes"
-"""Such as `0 1 0`: one for each completion index, repeated as needed."""
+"""Pod annotation: one exit code per completion index, such as `0 1 0`, repeated as needed."""
 MISSING_IMAGE = "missing"
-"""Cannot be pulled."""
+"""The name of an image that cannot be pulled."""
 CAPACITY = {"cpu": "4", "memory": "16Gi", "ephemeral-storage": "100Gi"}
 POD_NETWORK = "10.1.0.0/16"
 
 
 class Machines:
-    """Implements `CloudProvider`, which may be called from any loop."""
+    """A `CloudProvider` whose instances are hollow kubelets. It may be called from any event
+    loop.
+    """
 
     name = "simulation"
 
     def __init__(
         self, api: MemoryApiServer, clock: WallClock, rng: Random, heartbeat: float
     ) -> None:
-        """Kubelets run on the present loop, and renew their leases every `heartbeat` seconds."""
+        """The kubelets run on the current loop and renew their leases every `heartbeat` seconds."""
         self._api = api
         self._clock = clock
         self._rng = rng
@@ -52,7 +54,7 @@ class Machines:
         self._kubelets: dict[str, asyncio.Task[None]] = {}
         self._runtimes: dict[str, MemoryRuntime] = {}
         self.broken: set[str] = set()
-        """Instances on which a kubelet does not start."""
+        """Names of the instances on which the kubelet fails to start."""
 
     async def instances(self) -> Mapping[str, bool]:
         return dict(self._instances)
@@ -78,7 +80,7 @@ class Machines:
         self._kubelets[name].cancel()
 
     def run_containers(self, before: Object | None, pod: Object | None) -> None:
-        """An `Observer`: has the containers of a pod exit as its annotations say."""
+        """An `Observer` that makes a pod's containers exit as its annotations specify."""
         if pod is None or pod["kind"] != "Pod" or RUNS_FOR not in meta.annotations(pod):
             return
         if pod_state.phase(pod) == "Running" != pod_state.phase(before or {}):

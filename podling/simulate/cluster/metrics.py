@@ -1,4 +1,4 @@
-"""Answers for `metrics.k8s.io`: the containers of a simulation use nothing that can be measured."""
+"""A fake `metrics.k8s.io` API, needed because simulated containers have no measurable usage."""
 
 import orjson
 
@@ -12,11 +12,13 @@ from podling.simulate.api_link import ApiLink
 from podling.simulate.cluster.state import State
 
 LOAD = "load"
-"""The ConfigMap whose `millicores` are shared by the ready pods that a request selects."""
+"""Name of the ConfigMap whose `millicores` are split among the ready pods that a request
+selects.
+"""
 
 
 class MetricsLink(ApiLink):
-    """Answers requests for the metrics of pods, and passes on all others."""
+    """An `ApiLink` that answers requests for pod metrics itself and forwards all others."""
 
     def __init__(self, transport: Transport, state: State, clock: WallClock) -> None:
         super().__init__(transport)

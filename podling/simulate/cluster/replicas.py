@@ -1,6 +1,6 @@
-"""The control plane of a simulation: processes with an API server, a scheduler and controllers.
+"""The simulated control plane: processes with an API server, a scheduler and controllers.
 
-They are wired as `podling.programs.replica` wires the real ones.
+They are assembled the same way as the real ones in `podling.programs.replica`.
 """
 
 import asyncio
@@ -33,12 +33,12 @@ from podling.simulate.traces import Trace
 
 SCHEDULER, CONTROLLERS = "kube-scheduler", "kube-controller-manager"
 DOWNTIME = (3.0, 6.0)
-"""Least and most seconds until a killed replica starts again: another has taken over by then."""
+"""Minimum and maximum seconds until a killed replica restarts. Another has taken over by then."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaDependencies:
-    """What all replicas share."""
+    """The dependencies that all simulated replicas share."""
 
     time: VirtualTime
     clock: WallClock
@@ -51,11 +51,15 @@ class ReplicaDependencies:
     provider: CloudProvider
     controllers: ControllerConfig
     retry_period: float
-    """Of leader elections, in seconds; their other times are upstream's multiples of it."""
+    """Leader election retry period in seconds. The other election times are upstream's multiples of
+    it.
+    """
 
 
 class Replicas:
-    """Each is an event loop of its own, on which nothing runs any more once it is killed."""
+    """The simulated control-plane replicas. Each has its own event loop, which stops dead when
+    killed.
+    """
 
     def __init__(self, shared: ReplicaDependencies) -> None:
         self._shared = shared

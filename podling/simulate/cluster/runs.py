@@ -1,4 +1,4 @@
-"""A scenario under the faults of a seed, judged by its own run without faults."""
+"""Runs a scenario with the faults of a seed and compares the result with a fault-free run."""
 
 import asyncio
 import functools
@@ -14,22 +14,22 @@ from podling.simulate.cluster.world import Scenario, World, WorldConfig
 from podling.simulate.traces import Trace, Violation
 
 QUIET = 45.0
-"""Seconds without a write after which a cluster is at rest: longer than any retry waits."""
+"""Seconds without a write after which the cluster counts as idle. Longer than any retry delay."""
 ROUNDS = 10
-"""Of QUIET, within which it must come to rest."""
+"""The number of QUIET periods within which the cluster must become idle."""
 SHOWN = 8
-"""Differences that a violation names."""
+"""Maximum number of differences that a violation lists."""
 
 
 @dataclass(slots=True)
 class Outcome:
-    """Of one run."""
+    """The result of one simulation run."""
 
     trace: Trace
     killed: Counter[str]
-    """By the controller that was writing."""
+    """The number of kills, by the controller that was writing at the time."""
     created: Counter[str] = field(default_factory=Counter)
-    """By `end_state.identity`."""
+    """The number of objects created, by `end_state.identity`."""
     facts: Counter[str] = field(default_factory=Counter)
     seconds: float = 0.0
     violation: Violation | None = None
@@ -45,7 +45,7 @@ class Outcome:
 
 
 def run(scenario: Scenario, seed: int, bug: ReplicaClasses | None = None) -> Outcome:
-    """The same arguments give the same outcome, to the byte of its trace."""
+    """Run `scenario` with the faults of `seed`. Equal arguments give a byte-identical trace."""
     expected = _without_faults(scenario)
     if expected.violation is not None:
         return expected
@@ -59,7 +59,7 @@ def _without_faults(scenario: Scenario) -> Outcome:
 
 class _Run:
     def __init__(self, config: WorldConfig, expected: Outcome | None) -> None:
-        """Without `expected` there are no faults."""
+        """If `expected` is None, this is the reference run and no faults are injected."""
         self._world = World(config)
         self._expected = expected
         self._outcome = Outcome(self._world.trace, self._world.faults.killed)

@@ -1,4 +1,4 @@
-"""The objects in the store, change by change: what a simulation is judged by."""
+"""Tracks the objects in the store change by change, so that a simulation can check them."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable
@@ -16,21 +16,23 @@ from podling.simulate.traces import Trace
 Observer = Callable[[Object | None, Object | None], None]
 
 UNOBSERVED = frozenset({"Lease", "Event"})
-"""Kinds that are written even in a cluster at rest."""
+"""Kinds that are ignored because they are written even in an idle cluster."""
 
 
 class State:
-    """Reads the store itself, so that no cache or fault of the cluster can mislead it."""
+    """The cluster's objects, read straight from the store so that no cache or fault can distort
+    them.
+    """
 
     def __init__(self, trace: Trace) -> None:
         self._trace = trace
         self._objects: defaultdict[str, dict[str, Object]] = defaultdict(dict)
         self.observers: list[Observer] = []
         self.writes: Counter[str] = Counter()
-        """By kind."""
+        """The number of writes, by kind."""
 
     def get(self, kind: Kind, name: str, namespace: str = "default") -> Object:
-        """Empty if there is no such object."""
+        """Return the object, or an empty dict if it does not exist."""
         key = meta.join_key(namespace if kind.namespaced else "", name)
         return self._objects[kind.kind].get(key, {})
 
@@ -40,12 +42,12 @@ class State:
         return [obj for obj in found if meta.name(obj).startswith(prefix)]
 
     def observed(self) -> list[Object]:
-        """Of all kinds but UNOBSERVED."""
+        """Return the objects of all kinds except those in UNOBSERVED."""
         groups = (found for kind, found in self._objects.items() if kind not in UNOBSERVED)
         return [obj for found in groups for obj in found.values()]
 
     async def follow(self, storage: Storage) -> None:
-        """Run it as a task."""
+        """Watch `storage` forever and apply its events. Run this as a task."""
         async for batch in await storage.watch(START, END, after_revision=0):
             for event in batch.events:
                 self._apply(event)

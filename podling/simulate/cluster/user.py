@@ -1,4 +1,4 @@
-"""What a scenario does to a cluster, and waits for."""
+"""The actions and waits that scenarios perform on a simulated cluster."""
 
 import asyncio
 import contextlib
@@ -18,13 +18,13 @@ from podling.simulate.cluster.wall_clock import SteppingClock
 from podling.simulate.traces import Trace, Violation
 
 TIMEOUT = 1800.0
-"""Seconds after which what a scenario waits for is taken never to happen."""
+"""Seconds after which a scenario gives up waiting for a condition and fails."""
 EVICTION_RETRY = 5.0
-"""Seconds; as `kubectl drain`."""
+"""Seconds between eviction attempts, the same as in `kubectl drain`."""
 
 
 class User:
-    """An administrator, who suffers no faults. The namespace is `default` unless it is named."""
+    """An admin client that no faults are injected into. The namespace defaults to `default`."""
 
     def __init__(
         self, client: Client, state: State, machines: Machines, trace: Trace, clock: SteppingClock
@@ -40,7 +40,7 @@ class User:
     async def create(
         self, kind: Kind, name: str, spec: Object | None = None, **fields: Any
     ) -> Object:
-        """`fields`: further ones at the top of the object, such as `metadata` or `data`."""
+        """Create an object. `fields` are further top-level fields, such as `metadata` or `data`."""
         metadata = {"name": name, "namespace": _namespace(kind), **fields.pop("metadata", {})}
         obj = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, **fields}
         return await self._seen(
@@ -52,7 +52,7 @@ class User:
         await self._seen(await self.client.patch(kind, name, {"spec": spec}, _namespace(kind)))
 
     async def delete(self, kind: Kind, name: str, policy: str = "Background") -> None:
-        """Delete it with that propagation policy, and wait until it is gone."""
+        """Delete an object with the given propagation policy, and wait until it is gone."""
         uid = meta.uid(self.state.get(kind, name))
         await self.client.delete(kind, name, _namespace(kind), propagation_policy=policy)
         await self.until(
@@ -60,7 +60,7 @@ class User:
         )
 
     async def evict(self, pod: str) -> None:
-        """Try until its disruption budget allows it. Raises TimeoutError."""
+        """Evict a pod, retrying until its disruption budget allows it. Raises TimeoutError."""
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
         async with asyncio.timeout(TIMEOUT):
             while True:
@@ -88,7 +88,9 @@ class User:
         self._trace.note("reached", what)
 
     async def until_status(self, kind: Kind, name: str, **wanted: object) -> None:
-        """Wait for fields in the status of the present generation; an absent one counts as 0."""
+        """Wait until the status of the current generation has the `wanted` fields. Absent ones
+        count as 0.
+        """
 
         def holds() -> bool:
             obj = self.state.get(kind, name)
@@ -115,7 +117,9 @@ class User:
 
     @contextlib.contextmanager
     def always(self, what: str, holds: Callable[[], object]) -> Iterator[None]:
-        """Meanwhile the condition must hold after every single change."""
+        """Assert that a condition holds after every single change for the duration of the `with`
+        block.
+        """
 
         def check(*_: object) -> None:
             if not holds():

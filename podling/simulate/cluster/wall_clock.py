@@ -5,9 +5,9 @@ from podling.simulate.traces import Trace
 
 
 class SteppingClock:
-    """A `WallClock` that can be set. The event loops' monotonic clocks do not follow.
+    """A `WallClock` that can be stepped. The event loops' monotonic clocks are not affected.
 
-    For its processes, a machine that wakes from sleep is one whose wall clock stepped forward.
+    To a process, waking from machine sleep looks like a forward step of the wall clock.
     """
 
     def __init__(self, time: VirtualTime, trace: Trace, epoch: float) -> None:
@@ -20,7 +20,7 @@ class SteppingClock:
 
     @property
     def elapsed(self) -> float:
-        """True seconds since the simulation began."""
+        """Seconds of virtual time since the simulation began, regardless of clock steps."""
         return self._time.now
 
     def step(self, seconds: float) -> None:

@@ -44,23 +44,27 @@ API = replace(
 
 @dataclass(frozen=True, slots=True)
 class WorldConfig:
-    """Times in seconds."""
+    """Configuration of a simulated cluster. Times are in seconds."""
 
     seed: int = 0
     replicas: int = 2
     nodes: int = 3
     max_nodes: int = 4
-    """Of the node autoscaler."""
+    """The maximum number of nodes that the node autoscaler scales up to."""
     heartbeat: float = 10.0
-    """Between renewals of a node's lease; leaders renew five times as often. Renewals are most of
-    what an idle cluster costs, so a scenario of days wants fewer."""
+    """Interval between node lease renewals. Leaders renew five times as often.
+
+    Renewals are most of the cost of an idle cluster, so a scenario that spans days should raise it.
+    """
     epoch: float = 1_767_225_600.0
-    """The wall clock at the beginning: 2026-01-01T00:00:00Z."""
+    """The initial wall clock time: 2026-01-01T00:00:00Z."""
     classes: ReplicaClasses = ReplicaClasses()  # noqa: RUF009 - frozen
 
 
 class World:
-    """One cluster, for one `run`. Nodes and user have an API server that is never killed."""
+    """A simulated cluster for a single `run`. Its nodes and user use an API server that is never
+    killed.
+    """
 
     def __init__(self, config: WorldConfig) -> None:
         self._config = config
@@ -73,7 +77,9 @@ class World:
         self.faults = Faults(self._rng, self.trace, self._clock)
 
     def run(self, scenario: Scenario) -> None:
-        """Start the cluster and carry the scenario out. Raises Violation, and what it raises."""
+        """Start the cluster and run the scenario. Raises Violation, or whatever the scenario
+        raises.
+        """
         with tempfile.TemporaryDirectory(prefix="volumes-") as volumes, _logs_into(self.trace):
             main = self.time.new_loop("world").create_task(self._run(scenario, Path(volumes)))
             try:
@@ -146,7 +152,7 @@ class World:
 
 
 class _TraceHandler(logging.Handler):
-    """A logged exception is a defect, even if the component goes on."""
+    """A log handler that fails the run on a logged exception, even if the component continues."""
 
     def __init__(self, trace: Trace) -> None:
         super().__init__(logging.WARNING)

@@ -1,16 +1,18 @@
-"""A whole store in one process, on virtual time, under every fault there is, decided by one seed.
+"""Deterministic simulation of a whole store in one process, with faults chosen by a seed.
 
-What is simulated is the store's real code: members with their replicas, logs and state machines.
-Around them stand a network, disks and clocks that misbehave, and clients that do what clients do.
+The store's real code runs on virtual time: members with their replicas, logs and state machines.
+The network, disks and clocks around them are simulated and faulty, and simulated clients send
+requests.
 
-    schedule    what happens when: a list of events that can be saved, replayed and cut
-    generator   makes one of a seed
-    director    carries it out in a `world` of members and clients, by the verbs that a schedule can
-                name: `faults`, `reconfiguring`, `administering`, `workload`; `settling` ends it
-    raft_invariants, committed_history, {lease,alarm,permission}_invariants: what must hold at every
-                moment; `rights` is a model of users for the last
-    shrinking   makes a failing schedule short
-    injected_bugs     bugs that must be found
+    schedule        a timed list of events that can be saved, replayed and shortened
+    generator       generates a schedule from a seed
+    director        runs a schedule in a `world` of members and clients; the verbs of a schedule
+                    are in `faults`, `reconfiguring`, `administering` and `workload`, and
+                    `settling` ends the run
+    raft_invariants, committed_history, {lease,alarm,permission}_invariants
+                    what must hold at every moment; `rights` is the last one's model of users
+    shrinking       minimizes a failing schedule
+    injected_bugs   deliberate bugs that the simulation must detect
 
-What is not about the store (event loop, network, disk) lives one floor up, for other worlds.
+The parts that are not specific to the store (event loop, network, disk) are in the parent package.
 """

@@ -1,4 +1,4 @@
-"""What administrators do, each under the verb by which a schedule names it: users and alarms."""
+"""Schedule verbs for administrative actions: managing users and alarms."""
 
 import asyncio
 from collections.abc import Callable, Mapping
@@ -36,17 +36,18 @@ CHANGES: Mapping[
     "grant": lambda name, role, span, kind: auth.RoleGrantPermissionRequest(role, kind, *span),
     "revoke": lambda name, role, span, kind: auth.RoleRevokePermissionRequest(role, *span),
 }
-"""What can be changed; each takes what it needs."""
+"""Builders of the possible auth changes, by name. Each uses only the arguments it needs."""
 
 
 def password(name: str, number: int) -> bytes:
-    """One of those that a user has by turns."""
+    """Return a user's password number `number`. Users rotate through several passwords."""
     return f"{name}-{number}".encode()
 
 
 def begin_users(world: World, member: Target, names: str, roles: str) -> None:
-    """Let there be an administrator and these users, each with a role of the same place in the
-    list, and enable authentication."""
+    """Create root and the given users, grant each the role at the same list position, and enable
+    auth.
+    """
     requests: list[auth.AuthChange] = [
         auth.UserAddRequest(ROOT, password(ROOT, 0)), auth.UserGrantRoleRequest(ROOT, ROOT),
     ]  # fmt: skip
@@ -66,7 +67,7 @@ def begin_users(world: World, member: Target, names: str, roles: str) -> None:
 def change_users(
     world: World, member: Target, change: str, name: str, role: str, key: str, kind: int
 ) -> None:
-    """One of `CHANGES`."""
+    """Send the auth change named `change`, a key of `CHANGES`, to a member."""
     target = world.target(member)
     if target is not None:
         span = EVERYTHING if key == "*" else (key.encode(), b"")
@@ -75,14 +76,14 @@ def change_users(
 
 
 def log_in(world: World, member: Target, name: str, number: int) -> None:
-    """Get a token for a password that may be the right one; `name` asks with it from then on."""
+    """Log in as `name` with a password that may be outdated. Its later requests use the token."""
     target = world.target(member)
     if target is not None:
         world.spawn(_log_in(world, target, name, password(name, number)), world.client())
 
 
 def disarm(world: World, member: Target) -> None:
-    """Make room, and take all alarms back."""
+    """Free up space in the store and deactivate all alarms."""
     target = world.target(member)
     if target is not None:
         world.spawn(make_room(world, target), world.client())
@@ -97,14 +98,14 @@ async def make_room(world: World, member: Member) -> None:
 
 
 async def _disarm_all(server: SimulatedServer) -> None:
-    """On the member's loop."""
+    """Deactivate every raised alarm. Runs on the member's event loop."""
     for alarm in server.store.alarms.raised():
         request = rq.AlarmRequest(rq.AlarmAction.DEACTIVATE, *alarm)
         await server.store.alarms.handle(request, user=await identify(server, ADMINISTRATOR))
 
 
 async def _retry(world: World, member: Member, requests: list[auth.AuthChange]) -> None:
-    """Ask for one after the other, at any member, until it is done or was done before."""
+    """Send the requests in order, retrying each on other members until its outcome is known."""
     members = list(world.members.values())
     for request in requests:
         for _ in range(ATTEMPTS):
@@ -115,7 +116,7 @@ async def _retry(world: World, member: Member, requests: list[auth.AuthChange]) 
 
 
 async def _attempt(world: World, member: Member, request: auth.AuthChange) -> bool:
-    """Whether it is known what came of it."""
+    """Send one auth change and return whether its outcome is known."""
     try:
         await world.clients.invoke(member, lambda server: _change(server, request))
     except (*UNCERTAIN, errors.AuthOldRevision) as error:
@@ -127,7 +128,7 @@ async def _attempt(world: World, member: Member, request: auth.AuthChange) -> bo
 
 
 async def _change(server: SimulatedServer, request: auth.AuthChange) -> Any:
-    """On the member's loop."""
+    """Apply an auth change as the administrator. Runs on the member's event loop."""
     who, store = await identify(server, ADMINISTRATOR), server.store.auth
     if isinstance(request, auth.UserAddRequest):
         return await store.user_add(request.name, request.password_hash.decode(), user=who)

@@ -8,7 +8,7 @@ from podling.simulate.traces import Trace
 
 
 class AlarmInvariants:
-    """Follows the committed commands, each when it is applied first."""
+    """Checks the alarm invariants against each committed command when it is first applied."""
 
     def __init__(self, trace: Trace) -> None:
         self._trace = trace
@@ -39,7 +39,7 @@ class AlarmInvariants:
 
 
 def _adds(request: object) -> bool:
-    """Whether it may make the store larger for good."""
+    """Return whether `request` may permanently grow the store."""
     if isinstance(request, rq.TxnRequest):
         return any(_adds(each) for each in (*request.success, *request.failure))
     return isinstance(request, rq.PutRequest | rq.LeaseGrantRequest)

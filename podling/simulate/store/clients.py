@@ -1,7 +1,7 @@
-"""Clients of the simulated store: what they ask, by which way, and what they make of the answers.
+"""Clients of the simulated store: they send requests, and record and check the responses.
 
-A request goes to one member over a way that takes time and may lose the answer. What a client is
-answered is recorded for the checkers, and compared at once with what was committed.
+A request goes to one member over a link that has latency and may lose the response. Each response
+is recorded for the checkers and immediately compared with the committed history.
 """
 
 import asyncio
@@ -25,21 +25,21 @@ from podling.simulate.store.rights import ROOT, Login
 from podling.simulate.traces import Trace
 
 PATIENCE = 8.0
-"""Seconds after which a client gives up; a member says earlier that it does not know."""
+"""Client timeout in seconds. A member's own request timeout is shorter."""
 LATENCY = (0.0002, 0.002)
-"""Seconds of each way between a client and a member."""
+"""Minimum and maximum one-way latency between a client and a member, in seconds."""
 STEP = 1e-6
-"""Seconds between two things that come the same way."""
+"""Minimum seconds between the arrivals of two messages on the same link."""
 ADMINISTRATOR = Login(ROOT)
 """The default user of clients."""
 
 
 class Unavailable(Exception):
-    """The connection was refused: no request was sent."""
+    """The connection was refused, so the request was not sent."""
 
 
 class Lost(Exception):
-    """The connection broke, or no answer came: nothing is known."""
+    """The connection broke or no response arrived, so the outcome of the request is unknown."""
 
 
 #: Asks something of a member; runs on its loop.
@@ -59,13 +59,13 @@ CALLS: Mapping[type, Callable[[Store, Any, Identity | None], Awaitable[Any]]] = 
 }
 
 NOTHING_HAPPENED = (Unavailable, errors.NoLeader, errors.TooManyRequests, errors.NoSpace)
-"""Refused before it could be proposed, for certain."""
+"""Errors that guarantee that the request was rejected before it could be proposed."""
 
 NOT_KNOWN = (Lost, errors.Timeout, errors.Stopped)
 
 
 class Clients:
-    """All of them; they share a process, whose clock is true."""
+    """All simulated clients. They share one process, whose clock shows true time."""
 
     def __init__(
         self,
@@ -79,7 +79,7 @@ class Clients:
         self.loop = loop
         self.recorder = Recorder(loop.time)
         self.lost_answers = 0.0
-        """Share of the answers that never come."""
+        """The fraction of responses that are lost."""
         self._history = history
         self._leases = leases
         self._permissions = permissions
@@ -87,7 +87,9 @@ class Clients:
         self._rng = rng
 
     async def invoke(self, member: Member, call: Call) -> Any:
-        """What `call` returns at `member`; raises what it raises, Unavailable or Lost."""
+        """Run `call` on `member` and return its result. Raises its exception, Unavailable or
+        Lost.
+        """
         await asyncio.sleep(self._latency())
         if not member.up or member.loop is None or member.server is None:
             raise Unavailable(f"{member.name} is not up")
@@ -107,9 +109,10 @@ class Clients:
         read: Callable[[SimulatedServer, Callable[[Any], None]], Awaitable[None]],
         take: Callable[[Any], None],
     ) -> None:
-        """Let `read` run at `member`, and hand what it emits to `take`, in order, until it ends.
+        """Run the streaming call `read` on `member` and pass each item it emits to `take`, in
+        order.
 
-        Raises what it raises, Unavailable or Lost.
+        Raises the exception of `read`, Unavailable or Lost.
         """
         await asyncio.sleep(self._latency())
         loop, server = member.loop, member.server
@@ -136,7 +139,9 @@ class Clients:
     async def do(
         self, client: str, member: Member, request: Any, who: Login = ADMINISTRATOR
     ) -> Any:
-        """Ask and record; the response, or None if there was none."""
+        """Send a request and record it in the history. Return the response, or None if there was
+        none.
+        """
         number, asked = self.recorder.invoke(client, request), self.loop.time()
         since = self._permissions.changes
         self._trace.note("ask", f"{client} {member.name} {request} {who.user}")
@@ -161,8 +166,11 @@ class Clients:
         return response
 
     def _check(self, request: Any, response: Any) -> None:
-        """What was acknowledged must be there, at the revision that was reported; what was read
-        must have been there at that revision, whichever it is."""
+        """Check a response against the committed history.
+
+        An acknowledged write must exist at the reported revision, and a read must match the store's
+        content at the reported revision.
+        """
         if response.revision > self._history.revision:
             self._trace.fail(
                 "acknowledged writes are there",
@@ -184,7 +192,7 @@ class Clients:
                 )
 
     def _giver(self, answer: "asyncio.Future[Any]") -> Callable[[Any, BaseException | None], None]:
-        """What hands an answer back, over the way."""
+        """Return a function that delivers a result to `answer` after the link's latency."""
 
         def settle(result: Any, error: BaseException | None) -> None:
             if not answer.done():
@@ -203,17 +211,17 @@ class Clients:
 
 
 def _lose(result: Any, error: BaseException | None) -> None:
-    """An answer that never comes."""
+    """Drop a response, so that the client never receives it."""
 
 
 async def _carry_out(server: SimulatedServer, request: Any, who: Login) -> Any:
-    """On the member's loop."""
+    """Authenticate `who` and execute `request`. Runs on the member's event loop."""
     user = await identify(server, who)
     return await CALLS[type(request)](server.store, request, user)
 
 
 async def identify(server: SimulatedServer, who: Login) -> Identity | None:
-    """As the member establishes it. Raises StoreError."""
+    """Return the identity that the member derives from the login `who`. Raises StoreError."""
     name = "" if who.token else who.user
     return await identity_of(server.store, Caller(who.token, name))
 
@@ -221,7 +229,7 @@ async def identify(server: SimulatedServer, who: Login) -> Identity | None:
 async def _serve(
     server: SimulatedServer, call: Call, give: Callable[[Any, BaseException | None], None]
 ) -> None:
-    """On the member's loop."""
+    """Run `call` and pass its result or exception to `give`. Runs on the member's event loop."""
     try:
         result = await call(server)
     except Exception as error:  # noqa: BLE001 - whatever it is, it is the answer

@@ -1,7 +1,7 @@
-"""What was committed, as the first member to apply it saw it: the one truth about a run.
+"""The committed commands as first applied by any member: the reference history of a run.
 
-Every other member must apply the same commands at the same indexes, with the same results, and come
-to the same state. What clients received is compared with it too (`clients`, `watching`).
+Every other member must apply the same commands at the same indexes, with the same results, and
+reach the same state. Client responses are compared with this history too (`clients`, `watching`).
 """
 
 from bisect import bisect_right
@@ -16,7 +16,9 @@ from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.simulate.traces import Trace
 
 DIGEST_EVERY = 16
-"""Commands after which whole states are compared; results and revisions are after each."""
+"""Whole states are compared every this many commands. Results and revisions are compared each
+time.
+"""
 
 
 class Applied(NamedTuple):
@@ -27,17 +29,19 @@ class Applied(NamedTuple):
     result: object
     revision: int
     previous: int
-    """Index of the command before; 0 for the first, and the first after a snapshot."""
+    """Index of the previous command. 0 for the first command, and for the first after a
+    snapshot.
+    """
 
 
 class Committed(NamedTuple):
-    """One command, when it is applied first."""
+    """A committed command with its result, as seen when any member first applies it."""
 
     who: Identity | None
     """The requesting user; None if anonymous."""
     request: Any
     result: Any
-    """A StoreError if it was refused."""
+    """The command's result, or a StoreError if it was rejected."""
     events: tuple[Event, ...]
 
     @property
@@ -46,41 +50,43 @@ class Committed(NamedTuple):
 
 
 class Follower(Protocol):
-    """Invariants of one kind."""
+    """A checker of one group of invariants that is notified of each committed command."""
 
     def applied(self, command: Committed) -> None: ...
 
 
 class CommittedHistory:
-    """Notified of every command that any member applies."""
+    """Records every command that any member applies and checks that all members agree."""
 
     def __init__(self, trace: Trace, followers: Sequence[Follower]) -> None:
         """`followers` are notified of every command, in their order."""
         self._trace = trace
         self._followers = followers
         self.events: dict[int, tuple[Event, ...]] = {}
-        """By revision."""
+        """The watch events of each revision."""
         self.revision = 1
-        """Of the newest command applied anywhere."""
+        """The revision after the newest command that any member has applied."""
         self.compact_revision = 0
         self.last = 0
         """Index of the newest command applied anywhere."""
         self._applied: dict[int, Applied] = {}
         self._records: dict[bytes, list[KeyValue]] = {}
-        """Of each key, tombstones included."""
+        """All records of each key, including tombstones."""
         self._digests: dict[int, object] = {}
-        """Of the state after the command at that index."""
+        """The digest of the state after the command at each index."""
         self._at: dict[int, int] = {}
-        """Where each member is: index of the command applied last."""
+        """The index of the last command that each member has applied."""
         self._restored: dict[int, object] = {}
-        """Digest of what a member has just restored, until it is known of which index it is."""
+        """Per member, the digest of a snapshot it just restored, kept until the snapshot's index is
+        known.
+        """
 
     def position(self, member: int) -> int:
         """Index of the last command that `member` has applied; 0 if none is known."""
         return self._at.get(member, 0)
 
     def at(self, key: bytes, revision: int) -> KeyValue | None:
-        """The key as of a revision; None if it did not exist."""
+        """Return the record of `key` at `revision`, or None if the key did not exist then."""
         records = self._records.get(key, [])
         position = bisect_right(records, revision, key=lambda kv: kv.mod_revision)
         found = records[position - 1] if position else None
@@ -95,7 +101,9 @@ class CommittedHistory:
         result: object,
         machine: StoreStateMachine,
     ) -> None:
-        """`member` has applied the command at `index`."""
+        """Record that `member` applied the command at `index`, and compare with the other
+        members.
+        """
         previous = self._at.get(member, 0)
         self._at[member] = index
         revision = machine.store.revision
@@ -112,16 +120,20 @@ class CommittedHistory:
             self.compare(member, index, machine)
 
     def saved(self, member: int, machine: StoreStateMachine) -> None:
-        """`member` has begun to save a snapshot of what it has applied."""
+        """Record that `member` began to save a snapshot, and compare its state with the other
+        members'.
+        """
         self.compare(member, self.position(member), machine)
 
     def restored(self, member: int, machine: StoreStateMachine) -> None:
-        """`member` has replaced its state by that of a snapshot; `settle` determines which."""
+        """Record that `member` restored a snapshot. `settle` later determines the snapshot's
+        index.
+        """
         self._trace.note("restore", f"{member} revision={machine.store.revision}")
         self._restored[member] = digest(machine)
 
     def settle(self, member: int, snapshot_index: int) -> None:
-        """The snapshot that `member` restored ends with that entry."""
+        """Verify the snapshot that `member` restored, now that its last index is known."""
         found = self._restored.pop(member, None)
         if found is None:
             return
@@ -135,7 +147,7 @@ class CommittedHistory:
             )
 
     def forget(self, member: int) -> None:
-        """It has ended, and what it had in memory is gone."""
+        """Forget the position of a member whose process ended and lost its in-memory state."""
         self._at.pop(member, None)
         self._restored.pop(member, None)
 
@@ -143,7 +155,9 @@ class CommittedHistory:
         return member in self._restored
 
     def compare(self, member: int, index: int, machine: StoreStateMachine) -> None:
-        """The whole state of `member`, which is at `index`, with that of the others there."""
+        """Compare the whole state of `member` at `index` with that of the other members at that
+        index.
+        """
         found = digest(machine)
         known = self._digests.setdefault(index, found)
         if known != found:
@@ -183,7 +197,7 @@ class CommittedHistory:
 
 
 def digest(machine: StoreStateMachine) -> object:
-    """All that members must have in common, small enough to be kept."""
+    """Return a compact digest of all the state that must be equal across members."""
     slices = hashing.hash_kv(machine.store, 0)
     while True:
         try:

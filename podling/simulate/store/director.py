@@ -1,7 +1,8 @@
-"""Carries out the schedule of one run, and says what came of it.
+"""Runs one schedule and reports the outcome.
 
-First comes what the schedule says; anything may happen to any member. Then all has to end well
-(`settling`). After every callback the invariants are looked at; clients are judged at the end.
+The scheduled events come first, and any fault may hit any member. Afterwards the store must recover
+(`settling`). The invariants are checked after every callback, and the clients' history is checked
+at the end.
 """
 
 import asyncio
@@ -34,7 +35,7 @@ VERBS: Mapping[str, Callable[..., None]] = {
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What came of a run."""
+    """The result of one simulation run."""
 
     schedule: Schedule
     violation: Violation | None
@@ -42,18 +43,18 @@ class Outcome:
     counts: Counter[str]
     history: Sequence[Operation]
     seconds: float
-    """Of true time."""
+    """The duration of the run, in seconds of virtual time."""
 
 
 class Director:
-    """One run."""
+    """Executes one simulation run."""
 
     def __init__(self, schedule: Schedule, bug: NoBug | None = None) -> None:
         self._world = World(schedule, bug)
         self._by_loop = {each.name: each for each in self._world.members.values()}
 
     def run(self) -> Outcome:
-        """Carry it out, up to the end or to the first violation."""
+        """Run the schedule to its end or to the first violation."""
         world = self._world
         collecting = gc.isenabled()
         gc.disable()
@@ -98,7 +99,7 @@ class Director:
         await stop(world)
 
     def _judge(self) -> None:
-        """Can what clients saw be explained by one order of what they did?"""
+        """Check that the clients' history is linearizable."""
         world = self._world
         events = [event for at in world.history.events.values() for event in at]
         verdict = check_revisions(world.clients.recorder.history(), events)
@@ -106,7 +107,7 @@ class Director:
             world.trace.fail("linearizable", str(verdict))
 
     def _look(self, loop: VirtualLoop) -> None:
-        """After each callback: does everything hold still?"""
+        """Check the invariants. Called after each callback."""
         world, member = self._world, self._by_loop.get(loop.name)
         if member is not None and member.loop is loop and member.server is not None:
             node = member.server.replica.node

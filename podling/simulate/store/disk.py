@@ -1,15 +1,16 @@
-"""A disk in memory that loses, tears and refuses as real ones do, behind the log's `Disk`.
+"""An in-memory implementation of the WAL's `Disk` that loses, tears and fails writes like a real
+one.
 
-Like an operating system it has a page cache. What is written is seen by every reader at once, and
-survives a power loss only if it was synced:
+It has a page cache like an operating system. Written data is visible to every reader immediately,
+but is only certain to survive a power loss once it is synced:
 
-* of bytes not synced, each sector (512 bytes) survives or not, as the rng decides: writes are torn;
-* a file that was created, renamed or removed may be as before, until its directory is synced;
-* a sync that fails forgets what it was to write: the next one succeeds, and the bytes are in the
-  cache and perhaps nowhere else (Rebello et al., "Can Applications Recover from fsync Failures?").
+* Each unsynced sector (512 bytes) survives or is lost at random, so writes can be torn.
+* Creating, renaming or removing a file may be undone until its directory is synced.
+* A failed sync forgets what it had to write. The next sync succeeds, although the bytes may be
+  only in the cache (Rebello et al., "Can Applications Recover from fsync Failures?").
 
-When the process ends alone (`kill`) the cache stays; when the power goes (`crash`) it does not.
-Every choice is drawn from the rng handed in: the same seed loses the same bytes.
+The cache survives when only the process dies (`kill`), but not a power loss (`crash`). Every choice
+comes from the given random generator, so the same seed loses the same bytes.
 """
 
 import asyncio
@@ -25,32 +26,40 @@ from podling.simulate.store.disk_content import Content
 from podling.simulate.store.network import Delay
 
 _STEPS_IN_A_JOB = (3, 5, 10)
-"""A job that is under way when the process dies gets less far than one of these."""
+"""Candidate limits on the steps that a disk job in progress completes when its process dies."""
 
 
 class PowerLost(BaseException):
-    """The process that called is no more; nothing it does reaches the disk."""
+    """The calling process is dead, so nothing it does may reach the disk."""
 
 
 class MemoryDisk:
-    """Implements `wal.disk.Disk`. What goes wrong is set in its attributes, at any time."""
+    """Implements `wal.disk.Disk` in memory. Faults are injected by setting attributes at any
+    time.
+    """
 
     def __init__(
         self, rng: random.Random, *, latency: Delay | None = None, capacity: int | None = None
     ) -> None:
         self.rng = rng
         self.latency = latency or Delay()
-        """What a job of a worker takes, in seconds of the event loop."""
+        """The duration of one worker job, in seconds of event loop time."""
         self.capacity = capacity
-        """Bytes that all files may have together; None for any. More gets ENOSPC."""
+        """Maximum total size of all files in bytes, or None for no limit. Exceeding it raises
+        ENOSPC.
+        """
         self.failing_syncs = 0
-        """This many of the next syncs fail with EIO."""
+        """The number of upcoming syncs that fail with EIO."""
         self.ignores_syncs = False
-        """Whether it says that it synced, and does not: a injected bug."""
+        """Injected bug: if true, syncs report success without making anything durable."""
         self.hides_damage = False
-        """Whether what follows a flipped bit is read as if never written: a injected bug."""
+        """Injected bug: if true, everything after a flipped bit reads as if it had never been
+        written.
+        """
         self.steps = 0
-        """Things done so far between which the power can go; see `cut_after`."""
+        """The number of disk operations so far. Power can be lost between any two; see
+        `cut_after`.
+        """
         self._cut_at: int | None = None
         self._life = 0
         self._root = Path("/")
@@ -58,14 +67,14 @@ class MemoryDisk:
         self._names: dict[Path, Content] = {}
         self._durable_names: dict[Path, Content] = {}
         self._journal: list[tuple[Path, dict[Path, Content | None]]] = []
-        """Changes of names, each with its directory, that no sync has made durable."""
+        """Directory entry changes that no sync has made durable yet, each with its directory."""
         self._locked: set[Path] = set()
         self._workers: list[LoopWorker] = []
 
     # What goes wrong.
 
     def crash(self) -> None:
-        """The power goes, and comes back: only what was durable is there, and some of the rest."""
+        """Simulate a power loss: keep what was durable and a random part of the rest."""
         self._end_life()
         for _, changes in self._journal:
             if self.rng.random() < 0.5:
@@ -76,23 +85,25 @@ class MemoryDisk:
             content.lose(self.rng)
 
     def kill(self) -> None:
-        """The process ends, and the machine goes on: everything written is there."""
+        """Simulate the death of the process only. Everything written stays in the page cache."""
         self._end_life()
 
     def cut_after(self, steps: int | None) -> None:
-        """After this many more steps every call raises PowerLost, until `crash` or `kill`. None:
-        not after all."""
+        """Cut the power after `steps` more disk operations. None cancels a pending cut.
+
+        From then on every call raises PowerLost, until `crash` or `kill` is called.
+        """
         self._cut_at = None if steps is None else self.steps + steps
 
     @property
     def is_cut(self) -> bool:
-        """Whether the power has gone, and `crash` or `kill` is to follow."""
+        """Whether the power was cut, so that the caller must now call `crash` or `kill`."""
         return self._cut_at is not None and self.steps >= self._cut_at
 
     def flip_bit(self, path: Path, offset: int | None = None) -> int:
-        """Damage one bit of a file that is not empty, by rng or at `offset`; return where.
+        """Flip one bit of a non-empty file, at `offset` or at random, and return the byte's offset.
 
-        It stays so until something is written there.
+        The damage remains until that byte is overwritten.
         """
         content = self._content(path)
         at = self.rng.randrange(len(content.cached)) if offset is None else offset
@@ -100,7 +111,9 @@ class MemoryDisk:
         return at
 
     def flip_any_bit(self) -> tuple[Path, int] | None:
-        """Damage one bit of what was written to any file; return where, None if there is none."""
+        """Flip one bit in the written data of a random file. Return where, or None if nothing is
+        written.
+        """
         written = {path: each.written for path, each in self._names.items() if each.written}
         if not written:
             return None
@@ -109,16 +122,18 @@ class MemoryDisk:
 
     @property
     def is_damaged(self) -> bool:
-        """Whether any bit of a file is not what was written."""
+        """Whether any file contains a flipped bit."""
         return any(content.is_damaged for content in self._names.values())
 
     def mend(self) -> None:
-        """Every bit is again what was written, as if restored from a copy."""
+        """Undo all bit flips, as if the files were restored from a copy."""
         for content in {*self._names.values(), *self._durable_names.values()}:
             content.mend()
 
     def _end_life(self) -> None:
-        """The process with the files, locks and workers is dead; a job under way gets somewhere."""
+        """Drop the dead process's open files, locks and workers. A running job may partly
+        complete.
+        """
         for worker in self._workers:
             job = worker.die()
             if job is not None and self.rng.random() < 0.7:
@@ -201,7 +216,9 @@ class MemoryDisk:
     # For the parts below.
 
     def step(self, life: int | None = None) -> None:
-        """The power may go here."""
+        """Count one disk operation. Raises PowerLost if the power is cut or the file's process has
+        died.
+        """
         if life is not None and life != self._life:
             raise PowerLost("the process that opened this file has ended")
         if self.is_cut:
@@ -209,7 +226,7 @@ class MemoryDisk:
         self.steps += 1
 
     def sync_step(self, life: int | None = None) -> None:
-        """The power may go here, and a sync may fail."""
+        """Like `step`, but for a sync, which may also fail with EIO."""
         self.step(life)
         if self.failing_syncs:
             self.failing_syncs -= 1
@@ -217,11 +234,11 @@ class MemoryDisk:
 
     @property
     def used(self) -> int:
-        """Bytes of all files."""
+        """The total size of all files in bytes."""
         return sum(len(content.cached) for content in set(self._names.values()))
 
     def room(self) -> int | None:
-        """Bytes that can still be allocated."""
+        """Return the number of bytes that can still be allocated, or None if there is no limit."""
         return None if self.capacity is None else max(self.capacity - self.used, 0)
 
     def unlock(self, path: Path, life: int) -> None:
@@ -307,8 +324,8 @@ class MemoryLock:
 class LoopWorker:
     """Implements `wal.disk.Worker` on the event loop, whose time may be virtual.
 
-    A job's effects are there when its time is up, and `done` is called at once; if the process dies
-    before, the job got somewhere or nowhere.
+    A job takes effect when its latency has passed, and `done` is called right away. If the process
+    dies earlier, the job runs partly or not at all.
     """
 
     def __init__(self, disk: MemoryDisk) -> None:
@@ -329,7 +346,7 @@ class LoopWorker:
             self._run_first()
 
     def die(self) -> Callable[[], None] | None:
-        """Run nothing any more; return the job that was under way."""
+        """Stop running jobs and return the one that was in progress, if any."""
         self._dead = True
         self._stop_timer()
         jobs, self._jobs = self._jobs, deque()
@@ -367,7 +384,7 @@ class LoopWorker:
 
 
 def _run_until_dead(job: Callable[[], None]) -> None:
-    """Run what a process had under way, as far as it gets."""
+    """Run the job that a dying process had in progress, until the disk stops it."""
     try:
         job()
     except (PowerLost, Exception):  # noqa: BLE001 - the submitter is dead

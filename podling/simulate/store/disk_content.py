@@ -1,13 +1,13 @@
-"""The bytes of one file on a simulated disk: written, durable, damaged."""
+"""The content of one file on a simulated disk: cached, durable and damaged bytes."""
 
 import random
 
 SECTOR = 512
-"""Bytes that a disk writes as a whole."""
+"""The number of bytes that a disk writes atomically."""
 
 
 class Content:
-    """One file's bytes, as every reader sees them and as they are on the disk."""
+    """One file's bytes, both in the page cache and on the disk."""
 
     def __init__(self) -> None:
         self.cached = bytearray()
@@ -15,10 +15,10 @@ class Content:
         self._dirty: set[int] = set()
         """Sectors of `cached` that may differ from `_durable`."""
         self._flipped: dict[int, int] = {}
-        """Damage: which bits of which byte are read as what they are not."""
+        """The damage: a mask of flipped bits for each affected byte offset."""
 
     def read(self, start: int = 0, end: int | None = None) -> bytes:
-        """What a reader is given."""
+        """Return the bytes that a reader sees, including flipped bits."""
         data = self.cached[start:end]
         for at, mask in self._flipped.items():
             if start <= at < start + len(data):
@@ -26,7 +26,7 @@ class Content:
         return bytes(data)
 
     def read_up_to_damage(self) -> bytes:
-        """Zeros from the first damaged sector on."""
+        """Return the content with zeros from the first damaged sector onward."""
         if not self._flipped:
             return self.read()
         intact = min(self._flipped) // SECTOR * SECTOR
@@ -34,7 +34,7 @@ class Content:
 
     @property
     def written(self) -> int:
-        """Bytes up to the zeros at the end."""
+        """The length of the content without its trailing zeros."""
         return len(self.cached.rstrip(b"\0"))
 
     @property
@@ -66,18 +66,20 @@ class Content:
         self._flipped = {at: mask for at, mask in self._flipped.items() if at < size}
 
     def sync(self, offset: int = 0, end: int | None = None) -> None:
-        """Make the sectors between durable."""
+        """Make the sectors from `offset` to `end` durable."""
         end = len(self.cached) if end is None else end
         self._write_back(self._dirty.intersection(_sectors(offset, end)))
         self._durable.extend(bytes(max(end - len(self._durable), 0)))
 
     def fail_sync(self, rng: random.Random) -> None:
-        """Some sectors reach the disk; none is known to be dirty any more."""
+        """Simulate a failed sync: only some dirty sectors reach the disk, but all are marked
+        clean.
+        """
         self._write_back(self._some_dirty(rng))
         self._dirty.clear()
 
     def lose(self, rng: random.Random) -> None:
-        """The power goes."""
+        """Simulate a power loss: keep a random part of the dirty sectors and drop the cache."""
         size = len(self.cached)
         self._write_back(self._some_dirty(rng))
         if rng.random() < 0.3:
@@ -87,7 +89,7 @@ class Content:
         self._dirty.clear()
 
     def _some_dirty(self, rng: random.Random) -> set[int]:
-        """None, all, those before a point, or any of them."""
+        """Choose dirty sectors at random: none, all, a prefix, or an arbitrary subset."""
         dirty = sorted(self._dirty)
         match rng.randrange(4):
             case 0:

@@ -1,4 +1,4 @@
-"""What goes wrong, each under the verb by which a schedule names it."""
+"""Schedule verbs that inject faults. A schedule refers to each function by its name."""
 
 from collections.abc import Callable, Mapping
 
@@ -9,7 +9,9 @@ from podling.simulate.store.world import Target, World
 
 
 def crash(world: World, member: Target, *, power: bool, after: int = 0) -> None:
-    """Killed, or without power; at once, or after this many more callbacks on its loop."""
+    """Kill a member or cut its `power`, either now or `after` that many more callbacks on its
+    loop.
+    """
     target = world.target(member)
     if target is None or target.loop is None:
         return
@@ -20,28 +22,30 @@ def crash(world: World, member: Target, *, power: bool, after: int = 0) -> None:
 
 
 def cut_power(world: World, member: Target, steps: int) -> None:
-    """The power goes after this many more steps of its disk, in the middle of a write perhaps."""
+    """Cut a member's power after `steps` more disk operations, possibly in the middle of a
+    write.
+    """
     target = world.target(member)
     if target is not None and not target.down:
         target.disk.cut_after(steps)
 
 
 def restart(world: World, member: Target) -> None:
-    """Start it, if it is down."""
+    """Start a member if it is down."""
     target = world.target(member)
     if target is not None and target.down:
         target.start()
 
 
 def stop(world: World, member: Target) -> None:
-    """End it as SIGTERM does."""
+    """Stop a member gracefully, as SIGTERM does."""
     target = world.target(member)
     if target is not None and target.started and target.loop is not None:
         target.loop.create_task(target.stop(), name="stop")
 
 
 def pause(world: World, member: Target, seconds: float) -> None:
-    """It does nothing for a while, as if stopped by SIGSTOP."""
+    """Freeze a member for `seconds`, as SIGSTOP does."""
     target = world.target(member)
     if target is not None and (loop := target.loop) is not None:
         loop.pause()
@@ -49,8 +53,10 @@ def pause(world: World, member: Target, seconds: float) -> None:
 
 
 def starve(world: World, member: Target, callbacks: int, wait: float, seconds: float) -> None:
-    """For a while it shares its processor with many others: whenever it has run this many
-    callbacks, it waits for this many seconds, and what comes meanwhile queues up."""
+    """Starve a member of CPU for `seconds`.
+
+    After every `callbacks` callbacks it pauses for `wait` seconds, while its input queues up.
+    """
     target = world.target(member)
     if target is None or (loop := target.loop) is None:
         return
@@ -69,7 +75,7 @@ def starve(world: World, member: Target, callbacks: int, wait: float, seconds: f
 
 
 def drift(world: World, member: Target, rate: float) -> None:
-    """Its clock runs at another rate from now on."""
+    """Make a member's clock run at `rate` times true time from now on."""
     target = world.target(member)
     if target is not None:
         target.rate = rate
@@ -78,14 +84,17 @@ def drift(world: World, member: Target, rate: float) -> None:
 
 
 def isolate(world: World, member: Target) -> None:
-    """Isolate it from all peers."""
+    """Cut a member off from all its peers."""
     target = world.target(member)
     if target is not None:
         world.network.isolate(target.number)
 
 
 def partition(world: World, side: str, *, both_ways: bool) -> None:
-    """Part the members `side` (such as `1,3`) from the others; or only what they send is lost."""
+    """Partition the members in `side` (such as `1,3`) from the others.
+
+    Without `both_ways`, only the messages that they send are lost.
+    """
     inside = {int(number) for number in side.split(",")}
     for sender in sorted(inside):
         for receiver in sorted(world.members.keys() - inside):
@@ -95,39 +104,39 @@ def partition(world: World, side: str, *, both_ways: bool) -> None:
 
 
 def cut(world: World, sender: int, receiver: int) -> None:
-    """One way between two members."""
+    """Cut the link from `sender` to `receiver` in that direction only."""
     world.network.cut(sender, receiver)
 
 
 def heal(world: World) -> None:
-    """Open every way again."""
+    """Restore all network links."""
     world.network.heal()
 
 
 def trouble(world: World, lost: float, doubled: float, late: float) -> None:
-    """From now on messages are lost, doubled and overtaken to this share."""
+    """From now on, lose, duplicate and delay the given fractions of messages."""
     world.network.trouble = Trouble(lost, doubled, late)
 
 
 def slow_way(world: World, sender: int, receiver: int, most: float) -> None:
-    """Messages on one way take up to this many seconds."""
+    """Delay messages from `sender` to `receiver` by up to `most` seconds."""
     world.network.delays[sender, receiver] = Delay(0.0, most)
 
 
 def lose_answers(world: World, share: float) -> None:
-    """Clients never hear of this share of what they ask."""
+    """From now on, lose this fraction of the responses to clients."""
     world.clients.lost_answers = share
 
 
 def slow_disk(world: World, member: Target, most: float) -> None:
-    """Each job of its disk takes up to this many seconds."""
+    """Make each job of a member's disk take up to `most` seconds."""
     target = world.target(member)
     if target is not None:
         target.disk.latency = Delay(0.0, most)
 
 
 def fail_sync(world: World, member: Target) -> None:
-    """Its next sync fails."""
+    """Make the next sync of a member's disk fail."""
     target = world.target(member)
     if target is not None:
         target.disk.failing_syncs = 1
@@ -135,7 +144,7 @@ def fail_sync(world: World, member: Target) -> None:
 
 
 def fill_disk(world: World, member: Target, room: int) -> None:
-    """Its disk has room for this many more bytes."""
+    """Limit a member's disk to `room` more bytes."""
     target = world.target(member)
     if target is not None:
         target.disk.capacity = target.disk.used + room
@@ -143,16 +152,17 @@ def fill_disk(world: World, member: Target, room: int) -> None:
 
 
 def empty_disk(world: World, member: Target) -> None:
-    """Disk space has been freed."""
+    """Remove the capacity limit of a member's disk."""
     target = world.target(member)
     if target is not None:
         target.disk.capacity = None
 
 
 def flip_bit(world: World, member: Target) -> None:
-    """A bit of its files is not what was written there; noticed when it is read, at a start mostly.
+    """Flip a bit in a member's files.
 
-    The member refuses to start then, or can do without what is damaged.
+    The member notices when it reads the file, usually at startup. It then either refuses to start
+    or manages without the damaged part.
     """
     target = world.target(member)
     if target is not None and (damaged := target.disk.flip_any_bit()) is not None:
@@ -161,7 +171,7 @@ def flip_bit(world: World, member: Target) -> None:
 
 
 def mend(world: World, member: Target) -> None:
-    """Its files are restored from a copy of its own, and it is started."""
+    """Repair a member's files, as if restored from its own backup, and start it."""
     target = world.target(member)
     if target is not None:
         target.mend()
@@ -187,7 +197,7 @@ async def _transfer_leadership(store: Store, number: int) -> None:
 
 
 def end_faults(world: World) -> None:
-    """Make everything good; who is down stays down."""
+    """Remove all faults. Members that are down stay down."""
     heal(world)
     trouble(world, 0.0, 0.0, 0.0)
     world.network.delays.clear()

@@ -1,7 +1,7 @@
-"""Makes a schedule of a seed.
+"""Generates a schedule from a seed.
 
-Every seed has its own character: some kinds of faults never happen, others all the time (swarm
-testing: Groce et al., 2012). What clients do is mixed in between.
+Each seed has its own mix of faults: some kinds never happen and others happen all the time (swarm
+testing: Groce et al., 2012). Client requests are mixed in between the faults.
 """
 
 import random
@@ -15,21 +15,21 @@ Details = dict[str, Any]
 
 KEYS = ("a", "b", "c", "d")
 DRIFT = 0.05
-"""Clocks run up to this share fast or slow."""
+"""The maximum fraction by which a member's clock runs fast or slow."""
 SPARES = 3
 USERS = ("alice", "bob")
 ROLES = ("one", "two")
-"""Each has at first one of them."""
+"""The role names. Each user starts with one of them."""
 USERS_SHARE = 0.3
-"""Runs in which authentication is enabled."""
+"""The fraction of runs in which authentication is enabled."""
 ADDED_SHARE = 0.25
-"""How often what happens may happen to a member that was added."""
+"""The probability that an event may target a member that was added later."""
 WATCHES = 3
-"""There from the beginning, each at another member."""
+"""The number of watches that run from the start, each on a different member."""
 
 
 def generate(seed: int, steps: int) -> Schedule:
-    """The schedule of `seed`, with `steps` events. The same seed, the same schedule."""
+    """Return the schedule of `seed`, with `steps` events. The same seed gives the same schedule."""
     rng = random.Random(f"{seed}/schedule")
     settings = _settings(rng)
     maker = _Maker(rng, settings)
@@ -53,7 +53,7 @@ def _settings(rng: random.Random) -> Settings:
 
 
 class _Maker:
-    """Draws one event after another."""
+    """Generates the random events of one schedule."""
 
     def __init__(self, rng: random.Random, settings: Settings) -> None:
         self._rng = rng
@@ -64,7 +64,7 @@ class _Maker:
         self._lease = 0
         self._at = 0.2
         self._busy = rng.choice([0.01, 0.03, 0.1, 0.3])
-        """Seconds between two events, on average."""
+        """The mean time between two events, in seconds."""
         self._work = self._weights(WORK, 0.9)
         self._faults = self._weights(FAULTS, 0.4)
         self._users = rng.random() < USERS_SHARE
@@ -74,7 +74,7 @@ class _Maker:
         if settings.quota_bytes:
             self._work |= {"disarm": 1.0}
         self._size = rng.choice([0, 600, 3000]) if not settings.quota_bytes else 0
-        """Bytes of large values."""
+        """The size of large values, in bytes."""
         self._fault_share = rng.choice([0.1, 0.2, 0.35]) if self._faults else 0.0
 
     def events(self, count: int) -> list[Event]:
@@ -99,7 +99,7 @@ class _Maker:
         return events[:count]
 
     def _weights(self, table: "Table", share: float) -> dict[str, float]:
-        """Which kinds happen in this run, and how often."""
+        """Choose which kinds of events from `table` occur in this run, and return their weights."""
         chosen = {
             verb: weight * self._rng.choice([0.3, 1, 3])
             for verb, (weight, _) in table.items()
@@ -108,18 +108,20 @@ class _Maker:
         return chosen or {verb: weight for verb, (weight, _) in table.items()}
 
     def who(self) -> int | str:
-        """Any member, the leader as often as all others together."""
+        """Return the target of an event: `leader` 40% of the time, otherwise a random member."""
         return "leader" if self._rng.random() < 0.4 else self.member()
 
     def member(self) -> int:
         return self._rng.choice(self.some())
 
     def some(self) -> range:
-        """The first members, mostly; sometimes those, too, that may have been added since."""
+        """Return the member numbers to choose from: usually the initial ones, sometimes also the
+        spares.
+        """
         return self._all_members if self._rng.random() < ADDED_SHARE else self._numbers
 
     def spare(self) -> int:
-        """A member that is added."""
+        """Return the number of a random spare member, one that can be added to the cluster."""
         return self._settings.members + self._rng.randint(1, self._settings.spares)
 
     def key(self) -> str:
@@ -130,7 +132,7 @@ class _Maker:
         return str(self._value)
 
     def user(self) -> Details:
-        """The requesting user, if it is not the administrator."""
+        """Return event details that name a random user, or empty ones for the administrator."""
         return {"user": self._rng.choice(USERS)} if self._users and self._rng.random() < 0.6 else {}
 
     def seconds(self, least: float, most: float) -> float:
@@ -191,7 +193,9 @@ class _Maker:
         return [(0, "watch", {"member": self.member(), "key": key, "back": back})]
 
     def change_users(self) -> "Made":
-        """A change, and whom it concerns asks before every member has heard of it."""
+        """Change a user or role, then send that user's requests before every member has applied
+        it.
+        """
         often = ["grant", "revoke", "grant-role", "revoke-role", "change-password"]
         changes = [*often, *often, *CHANGES]
         name = self._rng.choice(USERS)
@@ -234,7 +238,7 @@ class _Maker:
         return made + [self._restart(n) for n in self._all_members]
 
     def crash_all(self) -> "Made":
-        """The power of the whole room."""
+        """Cut the power of all members at once, then restart them."""
         made: Made = [(0, "crash", {"member": n, "power": True}) for n in self._all_members]
         return made + [self._restart(n) for n in self._all_members]
 
@@ -251,7 +255,7 @@ class _Maker:
         return [(0, "pause", {"member": self.who(), "seconds": self.seconds(0.05, 4)})]
 
     def starve(self) -> "Made":
-        """One member, or all: they share a machine with whatever needs it."""
+        """Starve one member of CPU, or all of them as if they shared an overloaded machine."""
         details = {
             "callbacks": self._rng.choice([10, 30, 100]),
             "wait": self._rng.choice([0.05, 0.15, 0.4]),
@@ -310,7 +314,9 @@ class _Maker:
         return [*made, (seconds + 0.1, "restart", {"member": member})]
 
     def flip_bit(self) -> "Made":
-        """At rest, in what is being written when the power goes, or unnoticed for a while."""
+        """Flip a bit just before a power loss, just after one, or while the member keeps
+        running.
+        """
         member = self.member()
         flip = (0, "flip_bit", {"member": member})
         crash = (0, "crash", {"member": member, "power": True, "after": 0})
@@ -333,7 +339,7 @@ class _Maker:
         return [(0, "remove", {"member": self.who(), "number": self.who()})]
 
     def replace(self) -> "Made":
-        """One goes, another comes."""
+        """Remove one member and add another."""
         number = self.spare()
         return [
             (0, "remove", {"member": "leader", "number": self.who()}),

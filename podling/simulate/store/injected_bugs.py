@@ -1,7 +1,7 @@
-"""Bugs that a simulation must find, each in place of something that works.
+"""Deliberate bugs that the store simulation must detect, each replacing a part that works.
 
-They are put in where a member is built, as other dependencies or as subclasses; the store's own
-code knows nothing of them. A simulation that finds none of these would prove nothing.
+They are injected as dependencies or subclasses when a member is built, so the store's own code does
+not know about them. A simulation that detected none of them would prove nothing.
 """
 
 from collections.abc import Mapping, Sequence
@@ -28,7 +28,7 @@ from podling.simulate.store.network import MemoryNetwork, MemoryTransport
 
 
 class _AnswersForPeers(MemoryTransport):
-    """Reports to a leader that its followers have what it has only just sent them."""
+    """A buggy transport that acknowledges a leader's entries on behalf of its followers."""
 
     def send(self, messages: Sequence[Message]) -> None:
         super().send(messages)
@@ -40,14 +40,14 @@ class _AnswersForPeers(MemoryTransport):
 
 
 class CommitWithoutQuorum(NoBug):
-    """A leader commits what no other member has."""
+    """Injected bug: a leader commits entries that no other member has."""
 
     def transport(self, network: MemoryNetwork, member: int) -> MemoryTransport:
         return _AnswersForPeers(network, member)
 
 
 class SkipFsync(NoBug):
-    """What is said to be on disk is in the page cache."""
+    """Injected bug: syncs do nothing, so supposedly durable data is only in the page cache."""
 
     def disk(self, disk: MemoryDisk) -> MemoryDisk:
         disk.ignores_syncs = True
@@ -55,7 +55,7 @@ class SkipFsync(NoBug):
 
 
 class HideDamage(NoBug):
-    """A member takes what is damaged for what was never written."""
+    """Injected bug: a member treats damaged data as if it had never been written."""
 
     def disk(self, disk: MemoryDisk) -> MemoryDisk:
         disk.hides_damage = True
@@ -73,7 +73,7 @@ class _GrantsEveryVote(MemoryTransport):
 
 
 class VoteTwice(NoBug):
-    """A member votes for several candidates of one term."""
+    """Injected bug: a member votes for several candidates in one term."""
 
     def transport(self, network: MemoryNetwork, member: int) -> MemoryTransport:
         return _GrantsEveryVote(network, member)
@@ -81,7 +81,7 @@ class VoteTwice(NoBug):
 
 class _ReadsAtOnce(SimulatedStore):
     async def linearize(self) -> None:
-        """Believe that this member knows everything."""
+        """Skip the read index, as if this member were always up to date."""
 
 
 class _StaleReadServer(SimulatedServer):
@@ -89,7 +89,7 @@ class _StaleReadServer(SimulatedServer):
 
 
 class StaleRead(NoBug):
-    """A read is answered by what the member happens to know."""
+    """Injected bug: linearizable reads are served from the member's possibly stale local state."""
 
     server_type = _StaleReadServer
 
@@ -101,7 +101,7 @@ class _ForgetsRenewals(SimulatedStore):
         *,
         user: Identity | None = None,
     ) -> rq.LeaseKeepAliveResponse:
-        """Promise another time-to-live, without replicating it."""
+        """Acknowledge the renewal with a full TTL without replicating it."""
         lease = self._machine.leases.get(request.id)
         ttl = 0 if lease is None else lease.ttl
         return rq.LeaseKeepAliveResponse(self.revision, request.id, ttl)
@@ -112,14 +112,14 @@ class _LostLeaseServer(SimulatedServer):
 
 
 class LostLease(NoBug):
-    """A lease ends although it was kept alive."""
+    """Injected bug: a lease expires although it was kept alive."""
 
     server_type = _LostLeaseServer
 
 
 class _ServesAtOnce(SimulatedStore):
     async def caught_up(self) -> bool:
-        """Take what is on disk for the present."""
+        """Claim to have caught up, although only the state on disk was loaded."""
         return True
 
 
@@ -128,14 +128,14 @@ class _ServeThePastServer(SimulatedServer):
 
 
 class ServeThePast(NoBug):
-    """A member that has just started serves stale data."""
+    """Injected bug: a member that has just started serves stale data."""
 
     server_type = _ServeThePastServer
 
 
 class _WatchGapMachine(ObservedMachine):
     def take(self, contents: Contents) -> None:
-        """Leave the watchers where they are, as if nothing had happened in between."""
+        """Install a snapshot without telling the watchers about the changes in it."""
         watchers, self.watchers = self.watchers, Watchers(lambda: self.store, 0)
         super().take(contents)
         self.watchers = watchers
@@ -146,7 +146,7 @@ class _WatchGapServer(SimulatedServer):
 
 
 class WatchGap(NoBug):
-    """A watch is not sent what a member learned from a snapshot."""
+    """Injected bug: watches miss the changes that a member receives through a snapshot."""
 
     server_type = _WatchGapServer
 
@@ -155,7 +155,7 @@ class _ChecksTooEarly(SimulatedStore):
     async def range(
         self, request: rq.RangeRequest, *, user: Identity | None = None
     ) -> rq.RangeResponse:
-        """Look what may be read before all is known that was changed."""
+        """Check permissions before the read index, when auth changes may not be applied yet."""
         self._machine.auth.check_read(user, request.key, request.range_end)
         await self.linearize()
         return await super().range(request, user=self._machine.auth.root())
@@ -166,14 +166,14 @@ class _StalePermissionServer(SimulatedServer):
 
 
 class StalePermission(NoBug):
-    """A member lets users do what they were allowed once."""
+    """Injected bug: a member lets users keep permissions that were revoked."""
 
     server_type = _StalePermissionServer
 
 
 class _KnowsTokensForEverMachine(ObservedMachine):
     def apply(self, index: int, term: int, command: bytes) -> object:
-        """Let who logged in with a former password go on."""
+        """Apply a command without invalidating the tokens issued for an old password."""
         self.tokens.forget_user = lambda user: None  # type: ignore[method-assign]
         return super().apply(index, term, command)
 
@@ -183,14 +183,14 @@ class _KeepTokenServer(SimulatedServer):
 
 
 class KeepToken(NoBug):
-    """A token outlives the password that it was given out for."""
+    """Injected bug: a token stays valid after the user's password has changed."""
 
     server_type = _KeepTokenServer
 
 
 class _NeverFullMachine(ObservedMachine):
     def apply(self, index: int, term: int, command: bytes) -> object:
-        """Carry everything out, whatever alarms there are."""
+        """Apply a command regardless of any raised alarms."""
         self.alarms.check = lambda request: None  # type: ignore[method-assign]
         return super().apply(index, term, command)
 
@@ -200,7 +200,7 @@ class _IgnoreAlarmServer(SimulatedServer):
 
 
 class IgnoreAlarm(NoBug):
-    """A store that has no space is written to."""
+    """Injected bug: the store accepts writes despite a NOSPACE alarm."""
 
     server_type = _IgnoreAlarmServer
 
@@ -218,4 +218,4 @@ BUGS: Mapping[str, NoBug] = {
     "keep-token": KeepToken(),
     "ignore-alarm": IgnoreAlarm(),
 }
-"""By the name under which `podling simulate store --inject` knows them."""
+"""The injectable bugs, by their name in `podling simulate store --inject`."""

@@ -1,10 +1,11 @@
-"""What clients may rely on of a lease: it lives as long as it was said, and its keys with it.
+"""Invariants of leases: a lease lives for its promised TTL, and its keys live as long as it does.
 
-A lease may not be revoked before its time-to-live has passed since it was granted or renewed, by
-any clock there is, the fastest included. When it is, all its keys go at one revision.
+A lease must not be revoked before its TTL has passed since it was granted or renewed, measured by
+any member's clock, including the fastest. When it is revoked, all its keys are deleted in one
+revision.
 
-That much is promised from version 2 of the commands on: a leader that must speak version 1 revokes
-without saying which renewals it knows of, and one in the last moment may be overlooked.
+This is only guaranteed from command version 2 on. A leader that must use version 1 revokes without
+stating which renewals it has seen, so a last-moment renewal may be overlooked.
 """
 
 import math
@@ -24,21 +25,21 @@ from podling.simulate.store.committed_history import Committed
 from podling.simulate.traces import Trace
 
 UNDER_WAY = 10.0
-"""Seconds that a command of version 1 may be under way while the cluster goes over to version 2."""
+"""Seconds that a version 1 command may still be in flight after the cluster moves to version 2."""
 SLACK = 1e-6
-"""Seconds by which clocks may differ in rounding."""
+"""Tolerance for floating-point rounding between clocks, in seconds."""
 
 
 @dataclass(slots=True)
 class _Lease:
     ttl: int
     renewed: float
-    """True time."""
+    """The true time of the grant or the latest renewal."""
     keys: set[bytes] = field(default_factory=set)
 
 
 class LeaseInvariants:
-    """Follows the committed commands, each when it is applied first."""
+    """Checks the lease invariants against each committed command when it is first applied."""
 
     def __init__(self, trace: Trace, now: Callable[[], float], fastest: float) -> None:
         """`fastest` is the rate of the fastest clock among the members."""
@@ -47,22 +48,22 @@ class LeaseInvariants:
         self._fastest = fastest
         self._leases: dict[int, _Lease] = {}
         self._old_until = math.inf
-        """Until when leases may be revoked as in version 1."""
+        """The time until which leases may still be revoked by the rules of command version 1."""
         self._given_up: set[int] = set()
         self._ended: dict[int, float] = {}
-        """When leases were revoked."""
+        """The time at which each lease was revoked, by lease ID."""
 
     @property
     def alive(self) -> dict[int, int]:
-        """Time-to-live of each lease that exists, by its id."""
+        """The TTL of each existing lease, by lease ID."""
         return {number: lease.ttl for number, lease in self._leases.items()}
 
     def revoked_by_client(self, lease: int) -> None:
-        """From now on it may go at any time."""
+        """Record that a client asked to revoke the lease, so it may now end at any time."""
         self._given_up.add(lease)
 
     def promised(self, number: int, ttl: int, asked: float) -> None:
-        """A client was promised that the lease lives for `ttl` seconds from its request."""
+        """Record that a client was told that the lease lives for `ttl` seconds from its request."""
         lease, ended = self._leases.get(number), self._ended.get(number)
         if lease is not None:
             lease.renewed = max(lease.renewed, asked)

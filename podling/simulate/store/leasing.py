@@ -1,4 +1,4 @@
-"""A client that holds a lease and lets it go."""
+"""A simulated client that holds a lease for a while and then lets it expire."""
 
 import asyncio
 
@@ -10,8 +10,10 @@ from podling.simulate.store.world import World
 async def hold_lease(
     world: World, name: str, member: Member, number: int, ttl: int, key: bytes, keep: float
 ) -> None:
-    """Grant it, put a key under it, renew it three times in its time-to-live, at any member that
-    answers, for `keep` seconds; then leave it to expire."""
+    """Grant a lease, attach a key, keep it alive for `keep` seconds, then let it expire.
+
+    The lease is renewed three times per TTL, on any member that responds.
+    """
     granted = await world.clients.do(name, member, rq.LeaseGrantRequest(ttl, number))
     if granted is None:
         return

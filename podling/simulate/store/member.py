@@ -1,4 +1,4 @@
-"""One member of the simulated store: the real server, on an event loop and a disk of its own."""
+"""One member of the simulated store: the real server with its own event loop and disk."""
 
 import asyncio
 import random
@@ -35,7 +35,7 @@ def url_of(number: int) -> str:
 
 
 class ObservedMachine(StoreStateMachine):
-    """The state machine, looked on."""
+    """The store's state machine, instrumented to report to the committed history."""
 
     member = 0
     history: CommittedHistory
@@ -55,7 +55,7 @@ class ObservedMachine(StoreStateMachine):
 
 
 class QuickPasswords:
-    """Implements `Passwords` without threads: what is kept can be read, and takes no time."""
+    """Implements `Passwords` without threads or real hashing, so it is instant and readable."""
 
     async def hash(self, password: str) -> bytes:
         return password.encode()
@@ -64,18 +64,18 @@ class QuickPasswords:
         return password.encode() == password_hash
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing, because there are no resources to release."""
 
 
 class SimulatedStore(Store):
-    """A store with such passwords."""
+    """A `Store` that uses `QuickPasswords`."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, passwords=QuickPasswords(), **options)
 
 
 class SimulatedServer(StoreServer):
-    """A server of these."""
+    """A `StoreServer` built from `ObservedMachine` and `SimulatedStore`."""
 
     machine_type = ObservedMachine
     store_type = SimulatedStore
@@ -83,7 +83,7 @@ class SimulatedServer(StoreServer):
 
 
 class NoBug:
-    """What a member is built of; an injected bug puts something else in (`injected_bugs`)."""
+    """The correct parts that a member is built from. Subclasses in `injected_bugs` replace some."""
 
     server_type: type[SimulatedServer] = SimulatedServer
 
@@ -96,7 +96,7 @@ class NoBug:
 
 @dataclass(frozen=True, slots=True)
 class MemberDependencies:
-    """What all members have in common."""
+    """The dependencies that all simulated members share."""
 
     time: VirtualTime
     network: MemoryNetwork
@@ -107,7 +107,7 @@ class MemberDependencies:
 
 
 class Member:
-    """One member, dead or alive. Its disk outlives it."""
+    """One simulated store member, running or not. Its disk persists across restarts."""
 
     def __init__(
         self,
@@ -117,27 +117,31 @@ class Member:
         dependencies: MemberDependencies,
         rng: random.Random,
     ) -> None:
-        """`members` are those that a cluster begins with; None if it begins without this one."""
+        """`members` is the cluster's initial membership, or None if this member is not part of
+        it.
+        """
         self.number = number
         self.name = f"member-{number}"
         self.rate = settings.drift[number - 1] if number <= len(settings.drift) else 1.0
         self.disk = MemoryDisk(rng, latency=Delay(*settings.disk_latency))
         self.disk_failed = False
-        """Whether a fault of its disk was injected, so that it may end."""
+        """Whether a disk fault was injected, which permits the member to exit with an error."""
         self.disk_damaged = False
-        """Whether bits of its files were flipped, so that it may refuse them and end."""
+        """Whether bits in its files were flipped, which permits the member to reject them and
+        exit.
+        """
         self.loop: VirtualLoop | None = None
-        """None while it is down."""
+        """The member's event loop, or None while it is down."""
         self.server: SimulatedServer | None = None
-        """None until it has begun to start."""
+        """The member's server, or None until its startup has begun."""
         self.started = False
-        """Whether it has started, and can be stopped."""
+        """Whether startup has finished, so that the member can be stopped."""
         self.up = False
-        """Whether it serves clients."""
+        """Whether the member serves clients."""
         self.removed = False
-        """Whether it has ended because it was removed from the cluster."""
+        """Whether the member exited because it was removed from the cluster."""
         self.on_end: list[Callable[[], None]] = []
-        """Called once, when it ends."""
+        """Callbacks that are called once, when the member's process ends."""
         self._settings = settings
         self._members = members
         self._joins = False
@@ -145,21 +149,23 @@ class Member:
         self._rng = rng
         self._transport: MemoryTransport | None = None
         self._started_at = 0
-        """The newest revision anywhere when it was started."""
+        """The newest revision on any member at the time this one was started."""
 
     @property
     def down(self) -> bool:
         return self.loop is None
 
     def join(self, membership: Membership) -> None:
-        """It was added to a cluster of these members: start it for the first time."""
+        """Start the member for the first time, after it was added to a cluster with
+        `membership`.
+        """
         if self._members is None:
             self._members = dict(membership.members)
             self._joins = True
             self.start()
 
     def start(self) -> None:
-        """Begin to start it, as a new process on the disk that is there; if it was ever added."""
+        """Start the member as a new process on its existing disk, unless it was never added."""
         if self._members is None or not self.down:
             return
         dependencies = self._dependencies
@@ -171,7 +177,7 @@ class Member:
         self.loop.create_task(self._run(self.loop), name=f"{self.name}/start")
 
     def end(self, *, power: bool = False) -> None:
-        """It ends in the middle of whatever it does: killed, or its machine's `power` lost."""
+        """End the member's process abruptly: kill it, or with `power` simulate a power loss."""
         if self.loop is None:
             return
         self._dependencies.trace.note("power-loss" if power else "kill", self.name)
@@ -183,12 +189,12 @@ class Member:
             self.disk.kill()
 
     def mend(self) -> None:
-        """Its files are restored from a copy of its own."""
+        """Repair the member's files, as if restored from its own backup."""
         self.disk.mend()
         self.disk_damaged = False
 
     async def stop(self) -> None:
-        """As SIGTERM does; to be run on its loop."""
+        """Stop the member gracefully, as SIGTERM does. Must run on the member's event loop."""
         assert self.loop is not None and self.server is not None
         self._dependencies.trace.note("stop", self.name)
         self.started = self.up = False
@@ -249,7 +255,9 @@ class Member:
         return server
 
     def _failed(self, loop: VirtualLoop, text: str, error: BaseException) -> None:
-        """The process ends, as a real one would."""
+        """End the process after a fatal error, as a real one would. An unexpected error is a
+        violation.
+        """
         self._dependencies.trace.note("failed", f"{self.name} {text}")
         self.removed = self.removed or isinstance(error, MemberRemoved)
         if not self._may_end_by(error):
@@ -260,14 +268,16 @@ class Member:
         loop.call_soon(self.end)
 
     def _may_end_by(self, error: BaseException) -> bool:
-        """Whether that is what it is to end by, as things are."""
+        """Return whether an injected fault or the member's removal justifies exiting with
+        `error`.
+        """
         if isinstance(error, DataDirectoryError) and self.disk_damaged:
             self._dependencies.trace.note("damage-refused", self.name)
             return True
         return self.removed or (isinstance(error, OSError) and self.disk_failed)
 
     async def _publish(self, replica: Replica) -> None:
-        """Publish its name, as a real member's process does."""
+        """Publish the member's name to the cluster, as a real member's process does."""
         while True:
             try:
                 await replica.publish(self.name, ())

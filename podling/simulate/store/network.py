@@ -1,13 +1,13 @@
-"""A network between replicas in memory: no sockets; slowed, cut and troubled at will.
+"""An in-memory network between Raft replicas that can be slowed, partitioned and made unreliable.
 
-As it comes it is a good one: messages from one member to another keep their order and are not
-repeated, as on a stream, and a cut loses what is under way. `Trouble` makes it worse than the
-interface of transports allows: batches are lost without a word, come twice, or are overtaken. Raft
-must live with that (paper, section 2), and is simulated with it: what a stream that breaks and is
-opened again does to messages is some of the same, and this is simpler to think about.
+By default it behaves like a stream: messages from one member to another keep their order and are
+not duplicated, and cutting a link loses those in flight. `Trouble` makes it worse than the
+transport interface allows: batches are silently lost, duplicated or reordered. Raft must tolerate
+that (paper, section 2). It covers what a broken and reopened stream does to messages, and is
+simpler to reason about.
 
-Members may be on one event loop or each on its own (`podling.simulate.event_loop`): whatever
-happens at a member happens on its loop.
+Members may share one event loop or each have their own (`podling.simulate.event_loop`). Everything
+that happens at a member runs on its loop.
 """
 
 import asyncio
@@ -33,7 +33,7 @@ from podling.simulate.store.snapshot_stream import SnapshotStream
 Ts = TypeVarTuple("Ts")
 
 _STEP = 1e-6
-"""Seconds between arrivals on one way: the loop gives no order to timers of the same time."""
+"""Minimum seconds between arrivals on one link, because the loop does not order equal timers."""
 
 #: A way between members: (sender, receiver).
 Way = tuple[int, int]
@@ -41,7 +41,7 @@ Way = tuple[int, int]
 
 @dataclass(slots=True)
 class Delay:
-    """How long something takes, in seconds: drawn evenly between the two."""
+    """A random delay in seconds, drawn uniformly between `least` and `most`."""
 
     least: float = 0.0
     most: float = 0.0
@@ -49,52 +49,55 @@ class Delay:
 
 @dataclass(frozen=True, slots=True)
 class Trouble:
-    """What befalls batches of messages: the share of them, from 0 to 1."""
+    """The fractions of message batches, from 0 to 1, that are lost, duplicated or late."""
 
     lost: float = 0.0
     doubled: float = 0.0
-    """But for commands that are passed on to the leader, which would count twice: of all messages
-    only these rely on it that none is repeated."""
+    """The fraction of batches that are duplicated.
+
+    Proposals forwarded to the leader are exempt, because they would be applied twice. They are the
+    only messages that rely on not being repeated.
+    """
     late: float = 0.0
-    """Those that take up to ten times as long, and are overtaken by later ones."""
+    """The fraction of batches that take up to ten times as long and are overtaken by later ones."""
 
 
 NO_TROUBLE = Trouble()
 
 
 class MemoryNetwork:
-    """Connects the `Transport`s that it hands out."""
+    """An in-memory network that connects the `Transport`s it creates."""
 
     def __init__(self, rng: random.Random, delay: Delay | None = None) -> None:
         self._rng = rng
         self.delay = delay or Delay()
         self.delays: dict[Way, Delay] = {}
-        """Of single ways, instead of `delay`."""
+        """Delays of individual links, which override `delay`."""
         self.trouble = NO_TROUBLE
         self._members: dict[int, MemoryTransport] = {}
         self._cut: set[Way] = set()
         self._streams: dict[SnapshotStream, Way] = {}
 
     def transport(self, member_id: int) -> "MemoryTransport":
-        """A new transport for one member, joined by its `start`."""
+        """Create a transport for one member. It joins the network when its `start` is called."""
         return MemoryTransport(self, member_id)
 
     def cut(self, sender: int, receiver: int) -> None:
-        """Nothing gets from `sender` to `receiver` any more; the way back stays."""
+        """Cut the link from `sender` to `receiver`. The reverse direction stays open."""
         self._cut.add((sender, receiver))
         self._break_streams({(sender, receiver), (receiver, sender)})
         if sender in self._members:
             _at(self._members[sender], self._members[sender].lost, receiver)
 
     def isolate(self, member_id: int) -> None:
-        """Cut every way to and from a member."""
+        """Cut all links to and from a member."""
         for other in list(self._members):
             if other != member_id:
                 self.cut(member_id, other)
                 self.cut(other, member_id)
 
     def heal(self) -> None:
-        """Open every way again."""
+        """Restore all links that were cut."""
         cut, self._cut = self._cut, set()
         for sender, receiver in sorted(cut):
             if self.is_open(sender, receiver) and sender in self._members:
@@ -105,7 +108,7 @@ class MemoryNetwork:
         return receiver in self._members and (sender, receiver) not in self._cut
 
     def admits(self, sender: int, receiver: int) -> bool:
-        """Whether the way is open, and both ends hold each other for members."""
+        """Return whether the link is open and both ends accept each other as members."""
         if not self.is_open(sender, receiver) or sender not in self._members:
             return False
         return self._members[sender].reaches(receiver) and self._members[receiver].admits(
@@ -113,7 +116,7 @@ class MemoryNetwork:
         )
 
     def peers_of(self, member_id: int) -> frozenset[int]:
-        """Those to and from which the ways are open."""
+        """Return the peers with which a member can communicate in both directions."""
         return frozenset(
             other
             for other in self._members
@@ -122,7 +125,10 @@ class MemoryNetwork:
         )
 
     def changed(self, before: Mapping[int, frozenset[int]]) -> None:
-        """A transport's member list has changed; `before`: who was connected to whom."""
+        """Report gained and lost connections after a transport's member list has changed.
+
+        `before` holds each member's connected peers from before the change.
+        """
         for member, peers in before.items():
             transport = self._members[member]
             for peer in sorted(peers - self.peers_of(member)):
@@ -143,11 +149,13 @@ class MemoryNetwork:
                 _at(sender, sender.report_removed, receiver.member_id)
 
     def version(self, member_id: int) -> int:
-        """Of the list of members that a member knows; 0 if it is not there."""
+        """Return the version of the member list that a member knows, or 0 if it is not on the
+        network.
+        """
         return self._members[member_id].version if member_id in self._members else 0
 
     def command_version(self, member_id: int) -> int:
-        """What a member that has joined announces to its peers."""
+        """Return the command version that a member on the network announces to its peers."""
         return self._members[member_id].command_version
 
     def join(self, transport: "MemoryTransport") -> None:
@@ -159,7 +167,9 @@ class MemoryNetwork:
         self.notify_removed()
 
     def leave(self, transport: "MemoryTransport", *, unnoticed: bool = False) -> None:
-        """The member is gone; `unnoticed` if nothing is left that could notify its peers."""
+        """Take a member off the network. With `unnoticed`, as after a power loss, peers are not
+        told.
+        """
         me = transport.member_id
         if self._members.get(me) is not transport:
             return
@@ -195,7 +205,7 @@ class MemoryNetwork:
         receiver.loop.call_later(self._draw(way), receiver.queried, request, reply)
 
     async def offer(self, message: InstallSnapshot, file: SnapshotFile) -> None:
-        """Stream a snapshot; raises SnapshotRefused, also when there is no way."""
+        """Stream a snapshot to its receiver. Raises SnapshotRefused, also if the link is down."""
         size = await file.size()
         way = (message.sender, message.to)
         if not self.admits(*way):
@@ -249,13 +259,17 @@ class MemoryTransport:
         self.command_version = 0
         self.query_handler: QueryHandler | None = None
         self.loop: asyncio.AbstractEventLoop
-        """On which it was started."""
+        """The event loop on which the transport was started."""
         self.arrivals: dict[int, float] = {}
-        """When the last message of each sender arrives; no later one may come before."""
+        """The arrival time of each sender's last message. Later messages must not arrive before
+        it.
+        """
         self._receiver: Receiver | None = None
         self._tasks = TaskSet(f"memory-transport-{member_id:x}")
         self._known: Mapping[int, Member] | None = None
-        """None until it is set: all members."""
+        """The member list that this transport knows. None, until it is set, accepts every
+        member.
+        """
         self._removed: frozenset[int] = frozenset()
         self._version = 0
 
@@ -269,11 +283,11 @@ class MemoryTransport:
         self._network.changed(before)
 
     def reaches(self, peer: int) -> bool:
-        """Whether this member would call `peer`."""
+        """Return whether this member would connect to `peer`."""
         return self._knows(peer) or self._network.version(peer) > self._version
 
     def admits(self, caller: "MemoryTransport") -> bool:
-        """Whether this member listens to `caller`, who may know more than it does."""
+        """Return whether this member accepts `caller`, which may have a newer member list."""
         peer = caller.member_id
         newer = caller.version > self._version and peer not in self._removed
         return newer or self._knows(peer)
@@ -286,7 +300,7 @@ class MemoryTransport:
 
     @property
     def version(self) -> int:
-        """Of the list of members that this one knows."""
+        """The version of the member list that this transport knows."""
         return self._version
 
     async def start(self, receiver: Receiver) -> None:
@@ -339,7 +353,7 @@ class MemoryTransport:
             self._receiver.snapshot_sent(message.to, ok)
 
     def queried(self, request: bytes, reply: Callable[[bytes | QueryFailed], None]) -> None:
-        """A peer sends a query."""
+        """Handle a query from a peer."""
         if self._receiver is not None:
             self._tasks.spawn(self._answer(request, reply), name="answer")
 
@@ -352,7 +366,7 @@ class MemoryTransport:
             reply(error)
 
     def offered(self, stream: SnapshotStream) -> None:
-        """A peer streams a snapshot to this member."""
+        """Handle a snapshot that a peer streams to this member."""
         if self._receiver is None:
             stream.refuse("the member is stopping")
         else:
@@ -363,17 +377,17 @@ class MemoryTransport:
             self._receiver.received(messages)
 
     def reached(self, peer: int) -> None:
-        """The way to `peer` is open."""
+        """Tell the receiver that the link to `peer` is up."""
         if self._receiver is not None and peer in self.connected_peers():
             self._receiver.connected(peer)
 
     def report_removed(self, peer: int) -> None:
-        """`peer` knows that this member was removed."""
+        """Tell the receiver that `peer` reports this member as removed."""
         if self._receiver is not None:
             self._receiver.removed(peer)
 
     def lost(self, peer: int) -> None:
-        """The way to `peer` is gone."""
+        """Tell the receiver that the link to `peer` is down."""
         if self._receiver is not None:
             self._receiver.unreachable(peer)
 
@@ -388,7 +402,9 @@ def _resolve(answer: "asyncio.Future[bytes]", outcome: bytes | QueryFailed) -> N
 
 
 def _at(member: MemoryTransport, call: Callable[[*Ts], None], *args: *Ts) -> None:
-    """Call something at a member: now if its loop runs, or else when it is its turn."""
+    """Run `call` on a member's event loop: immediately if that is the running loop, otherwise
+    soon.
+    """
     if member.loop is asyncio._get_running_loop():
         call(*args)
     else:

@@ -1,8 +1,8 @@
-"""What users may rely on, and what may be relied on about users.
+"""Invariants of authentication and permissions.
 
-Nothing is written without permission, as of the moment at which it is applied. Nothing is read by a
-user who could not have read it at any moment since the request began: a change that was committed
-before counts at every member, however late it hears of it.
+A write needs permission at the moment it is applied. A read needs permission at some moment since
+the request began. An auth change committed before that applies on every member, however late the
+member learns of it.
 """
 
 from collections.abc import Sequence
@@ -17,16 +17,16 @@ from podling.simulate.traces import Trace
 
 
 class PermissionInvariants:
-    """Follows the committed commands, each when it is applied first."""
+    """Checks the permission invariants against each committed command when it is first applied."""
 
     def __init__(self, trace: Trace) -> None:
         self._trace = trace
         self._states = [Rights()]
-        """After each change, in order."""
+        """The users and roles after each auth change, in order."""
 
     @property
     def changes(self) -> int:
-        """How many there have been."""
+        """The number of auth changes so far."""
         return len(self._states) - 1
 
     def applied(self, command: Committed) -> None:
@@ -45,14 +45,16 @@ class PermissionInvariants:
             self._states.append(now.changed(request))
 
     def served(self, who: Login, request: Any, since: int) -> None:
-        """`who` has been answered; `since` is `changes` when the request began."""
+        """Check that `who` was allowed a request that was served. `since` is `changes` at its
+        start.
+        """
         needs = needs_of(request)
         states = self._states[0 if may_be_stale(request) else since :]
         if needs is not None and not any(state.allows(who, needs) for state in states):
             self._fail("permissions are enforced", who, request, states)
 
     def denied(self, who: Login, request: Any, since: int) -> None:
-        """`who` has been denied permission."""
+        """Check that a request of `who` was not denied although it was allowed the whole time."""
         needs, states = needs_of(request), self._states[since:]
         if needs is None or may_be_stale(request):
             return
@@ -60,7 +62,9 @@ class PermissionInvariants:
             self._fail("who may do it is not refused", who, request, states)
 
     def logged_in(self, user: str, hashed: bytes, since: int) -> frozenset[int]:
-        """`user` was given a token for this password; of which generations it may be."""
+        """Check a successful login, and return the password generations that its token may belong
+        to.
+        """
         fitting = {
             state.passwords[user].generation
             for state in self._states[since:]

@@ -1,4 +1,4 @@
-"""What Raft promises (paper, figure 3), looked at after every step of every member."""
+"""Raft's safety properties (paper, figure 3), checked after every step of every member."""
 
 from podling.controlplane.raft.messages import EntryKind
 from podling.controlplane.raft.state import Raft, Role
@@ -6,22 +6,22 @@ from podling.simulate.traces import Trace
 
 
 class RaftInvariants:
-    """Remembers what was seen of all members since the beginning."""
+    """Checks Raft's safety properties against everything observed on any member during the run."""
 
     def __init__(self, trace: Trace) -> None:
         self._trace = trace
         self._leaders: dict[int, int] = {}
-        """By term."""
+        """The leader of each term."""
         self._entries: dict[tuple[int, int], tuple[EntryKind, bytes, int | None]] = {}
-        """By (index, term): the entry, and the term of the one before."""
+        """By (index, term): the entry's kind and data, and the term of the preceding entry."""
         self._committed: dict[int, int] = {}
         """Term of each entry known to be committed, by index."""
         self._newest = 0
         self._seen: dict[int, tuple[object, ...]] = {}
         self._terms: dict[int, dict[int, int]] = {}
-        """What was seen of each member's log: index to term."""
+        """The observed log of each member, as a mapping from index to term."""
         self._stable: dict[int, tuple[int, int]] = {}
-        """Index and term of the last entry that each member took to be on its disk."""
+        """Index and term of the last entry that each member considered durable."""
 
     @property
     def committed(self) -> int:
@@ -29,7 +29,7 @@ class RaftInvariants:
         return self._newest
 
     def look(self, member: int, raft: Raft) -> None:
-        """A member has done something."""
+        """Check the invariants after a member has run a callback."""
         log = raft.log
         now = (raft.role, raft.term, log.committed, log.last_index, log.last_term, log.first_index)
         before = self._seen.get(member)
@@ -48,12 +48,12 @@ class RaftInvariants:
                 self._check_leader(member, raft)
 
     def forget(self, member: int) -> None:
-        """It has ended; what it had in memory is gone."""
+        """Forget the in-memory state of a member whose process has ended."""
         self._seen.pop(member, None)
         self._terms.pop(member, None)
 
     def _check_disk(self, member: int, raft: Raft) -> None:
-        """It has just started: what it took to be on its disk is there."""
+        """Check that a restarted member still has the entries that it considered durable."""
         index, term = self._stable.get(member, (0, 0))
         if index > raft.log.snapshot.index and raft.log.term(index) != term:
             self._trace.fail(
@@ -81,7 +81,7 @@ class RaftInvariants:
             )
 
     def _check_entries(self, member: int, raft: Raft) -> None:
-        """Log matching: the same index and term, the same entry and all before it."""
+        """Check Log Matching: logs with an equal index and term are identical up to that entry."""
         log = raft.log
         seen = self._terms.setdefault(member, {})
         first = log.last_index

@@ -1,6 +1,7 @@
-"""Changes of membership, each under the verb by which a schedule names it.
+"""Schedule verbs for membership changes. A schedule refers to each function by its name.
 
-A member is added first and started then, as operators do it; one that was removed ends by itself.
+A member is added first and started afterwards, as operators do it. A removed member exits by
+itself.
 """
 
 import asyncio
@@ -20,7 +21,7 @@ RETRY = 0.5
 
 
 def add(world: World, member: Target, number: int, *, learner: bool) -> None:
-    """Ask a member to add another one, then start that."""
+    """Ask `member` to add the member `number`, then start the new member."""
     listed = Listed("", (url_of(number),), learner=learner)
 
     async def change(replica: Replica) -> Membership:
@@ -51,12 +52,12 @@ def remove(world: World, member: Target, number: Target) -> None:
 
 
 def promote(world: World, member: Target, number: int) -> None:
-    """Let a learner vote."""
+    """Promote a learner to a voter."""
     _change(world, member, f"promote {number}", lambda replica: replica.promote_member(number))
 
 
 def move(world: World, member: Target, number: int, url: str) -> None:
-    """A member is said to be reached elsewhere."""
+    """Update a member's peer URL."""
     _change(world, member, f"move {number}", lambda replica: replica.update_member(number, (url,)))
 
 
@@ -84,7 +85,7 @@ async def _retry(
     change: Callable[[Replica], Awaitable[Membership]],
     then: Callable[[Membership], None],
 ) -> None:
-    """Ask until it is done or refused, or an operator's patience is at its end."""
+    """Request a membership change until it succeeds, is rejected, or ATTEMPTS are used up."""
     for _ in range(ATTEMPTS):
         try:
             done: Membership = await world.clients.invoke(

@@ -1,6 +1,6 @@
-"""Who may do what: a model of users and roles, apart from the store's and as plain as can be.
+"""A minimal model of users, roles and permissions, independent of the store's implementation.
 
-It knows only what the simulated clients ask for: keys one by one, or all of them.
+It only covers what the simulated clients request: single keys, or all keys.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,7 +15,7 @@ ROOT = "root"
 
 
 class Need(NamedTuple):
-    """To read a range of keys, or else to write it."""
+    """A permission that a request needs: to read a key range or, if not `reads`, to write it."""
 
     reads: bool
     key: bytes
@@ -23,39 +23,39 @@ class Need(NamedTuple):
 
 
 class Password(NamedTuple):
-    """What a user logs in with."""
+    """One of a user's passwords."""
 
     hashed: bytes
     generation: int
-    """Distinguishes it from every other that the user ever had."""
+    """A number that distinguishes this password from every other the user ever had."""
 
 
 class Login(NamedTuple):
-    """As whom a client asks."""
+    """The credentials with which a client sends a request."""
 
     user: str
     token: str = ""
-    """Empty: the user shows a certificate."""
+    """The auth token. If empty, the user authenticates with a client certificate."""
     generations: frozenset[int] = frozenset()
-    """The password that the token was given out for is one of these."""
+    """The password generations for which the token may have been issued."""
 
 
 @dataclass(frozen=True)
 class Rights:
-    """Between two changes."""
+    """An immutable state of users, roles and permissions between two auth changes."""
 
     enabled: bool = False
     roles_of: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """By user."""
+    """The roles of each user."""
     passwords: Mapping[str, Password] = field(default_factory=dict)
-    """By user; of those that are gone, too."""
+    """The password of each user, including deleted users."""
     permissions: Mapping[str, Mapping[tuple[bytes, bytes], PermissionType]] = field(
         default_factory=dict
     )
-    """By role and range."""
+    """The permission type, by role and key range."""
 
     def allows(self, who: Login, needs: Sequence[Need]) -> bool:
-        """Whether `who` may do something for which all that is needed."""
+        """Return whether `who` has all the permissions in `needs`."""
         if not self.enabled:
             return True
         if who.user not in self.roles_of:
@@ -68,7 +68,7 @@ class Rights:
         return ROOT in self.roles_of.get(user, ())
 
     def changed(self, request: Any) -> "Rights":
-        """After a change that was not refused."""
+        """Return the state after an auth change that the store accepted."""
         match request:
             case auth.AuthEnableRequest():
                 return replace(self, enabled=True)
@@ -123,7 +123,7 @@ class Rights:
 
 
 def needs_of(request: object) -> Sequence[Need] | None:
-    """What must be allowed for it; None if that does not depend on keys."""
+    """Return the permissions that `request` needs, or None if it is not a key-value request."""
     if isinstance(request, rq.RangeRequest | rq.PutRequest | rq.DeleteRangeRequest | rq.TxnRequest):
         return list(_needs(request))
     return None
@@ -142,7 +142,7 @@ def _needs(request: Any) -> Iterator[Need]:
 
 
 def _covers(key: bytes, end: bytes, need: Need) -> bool:
-    """One range covers all that is needed; nothing here is covered by several together."""
+    """Return whether the range [key, end) alone covers `need`. Ranges are never combined here."""
     everything = end == rq.NO_END
     return (key, end) == need[1:] or (everything and key <= need.key)
 

@@ -1,4 +1,4 @@
-"""Runs of schedules, one or many, and what is said of them."""
+"""Functions that run simulation schedules and summarize their outcomes."""
 
 import logging
 from collections.abc import Iterator
@@ -10,14 +10,16 @@ from podling.simulate.store.schedule import Schedule
 
 
 def run(schedule: Schedule, bug: NoBug | None = None) -> Outcome:
-    """Carry a schedule out, with an injected bug if requested."""
+    """Run a schedule, optionally with an injected bug."""
     with quiet():
         return Director(schedule, bug).run()
 
 
 @contextmanager
 def quiet() -> Iterator[None]:
-    """Members end all the time and say so; none of it is news here."""
+    """Suppress Podling's logging. Simulated members fail constantly, and their messages are
+    noise.
+    """
     logger = logging.getLogger("podling")
     before = logger.level
     logger.setLevel(logging.CRITICAL + 1)
@@ -28,7 +30,7 @@ def quiet() -> Iterator[None]:
 
 
 def summary(outcome: Outcome) -> str:
-    """What happened, in a line."""
+    """Return a one-line summary of a run."""
     counts = outcome.counts
     return (
         f"{outcome.schedule.settings.members} members, {outcome.seconds:.1f} s, "

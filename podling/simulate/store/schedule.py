@@ -1,4 +1,4 @@
-"""What happens in a simulation, and when: data that can be saved, replayed, and cut short."""
+"""The schedule of a simulation: timed events as data that can be saved, replayed and shortened."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -9,17 +9,17 @@ FORMAT = 1
 
 
 class UnknownSchedule(ValueError):
-    """A file that is no schedule, or one of another version of this program."""
+    """The file is not a schedule, or was written by an incompatible version of Podling."""
 
 
 class Event(NamedTuple):
-    """One thing that is done. What it does is found by its verb (`world`)."""
+    """One action in a schedule. Its verb selects the function that runs it (see `world`)."""
 
     at: float
-    """Seconds of true time."""
+    """The time of the event, in seconds of true time."""
     verb: str
     details: Mapping[str, Any]
-    """Arguments of the verb; numbers and texts only."""
+    """The arguments of the verb, limited to numbers and strings."""
 
     def __str__(self) -> str:
         details = " ".join(f"{name}={value}" for name, value in self.details.items())
@@ -28,11 +28,11 @@ class Event(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What stays the same for a whole run. Durations are in seconds."""
+    """The settings that are fixed for a whole run. Durations are in seconds."""
 
     members: int = 3
     spares: int = 0
-    """Members that can be added; their numbers follow those of the first ones."""
+    """The number of members that can be added later. They are numbered after the initial ones."""
     snapshot_count: int = 1000
     catch_up_entries: int = 100
     segment_bytes: int = 16 * 1024 * 1024
@@ -42,28 +42,30 @@ class Settings:
     disk_latency: tuple[float, float] = (0.0002, 0.002)
     max_inflight_messages: int = 256
     quota_bytes: int = 0
-    """Of the store; beyond it nothing is added. 0: more than it ever has."""
+    """The store's space quota. 0 means a quota so large that it is never reached."""
     corrupt_check_interval: float = 0.0
-    """How often the members compare their keys; 0: never."""
+    """The interval at which members compare their key hashes. 0 disables the check."""
     drift: tuple[float, ...] = ()
     """How fast the clock of each member runs, as a multiple of true time; 1 by default."""
 
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """All of a run but the store's code: the same schedule, the same run."""
+    """The complete input of a run. With the same store code, the same schedule gives the same
+    run.
+    """
 
     seed: int
-    """Of every die that is thrown while it runs."""
+    """The seed for all random choices made during the run."""
     settings: Settings = field(default_factory=Settings)
     events: Sequence[Event] = ()
-    """In order of time."""
+    """The events, sorted by time."""
 
     def with_events(self, events: Sequence[Event]) -> Self:
         return replace(self, events=tuple(events))
 
     def to_json(self) -> str:
-        """One event a line, for people to read and to cut."""
+        """Serialize the schedule with one event per line, so that people can read and edit it."""
         head = {"format": FORMAT, "seed": self.seed, "settings": asdict(self.settings)}
         lines = ",\n".join(
             "  " + json.dumps({"at": each.at, "do": each.verb, **each.details})
@@ -73,7 +75,7 @@ class Schedule:
 
     @classmethod
     def from_json(cls, text: str) -> Self:
-        """Raises UnknownSchedule."""
+        """Parse the output of `to_json`. Raises UnknownSchedule."""
         try:
             data = json.loads(text)
             if data["format"] != FORMAT:

@@ -1,6 +1,7 @@
-"""How every run has to end: without faults, soon all is well again.
+"""The final phase of every run: once the faults stop, the store must soon be healthy again.
 
-Writes work at every member, all have the same state, every watch has been sent everything.
+Every member must accept writes and have the same state, and every watch must have received all its
+events.
 """
 
 import asyncio
@@ -13,13 +14,13 @@ from podling.simulate.store.member import Member
 from podling.simulate.store.world import World
 
 SETTLING = 60.0
-"""Seconds in which all must be well again once there are no faults any more."""
+"""Seconds within which the store must recover after the faults have stopped."""
 RETRY = 0.25
 ATTEMPTS = 100
 
 
 async def settle(world: World) -> None:
-    """Take every fault away, start all members, and wait until all is well."""
+    """Remove all faults, start all members, and wait until the store has recovered."""
     world.trace.note("settle")
     end_faults(world)
     await _until(world, _all_started, "all have started")
@@ -36,7 +37,7 @@ async def settle(world: World) -> None:
 
 
 async def stop(world: World) -> None:
-    """End all members as SIGTERM does."""
+    """Stop all members gracefully, as SIGTERM does."""
     await _until(world, _all_stopped, "all have stopped")
 
 

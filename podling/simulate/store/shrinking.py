@@ -1,8 +1,7 @@
-"""Makes a schedule that fails short: delta debugging (Zeller and Hildebrandt, 2002).
+"""Minimizes a failing schedule by delta debugging (Zeller and Hildebrandt, 2002).
 
-Events are left out in ever smaller pieces, as long as what is left still violates the same
-invariant. Whatever is left is replayed with the same rng, so that each attempt is as certain as
-the first.
+Events are removed in ever smaller chunks, as long as the rest still violates the same invariant.
+The rest is replayed with the same seed, so every attempt is as reproducible as the original run.
 """
 
 from collections.abc import Callable, Sequence
@@ -16,7 +15,9 @@ Run = Callable[[Schedule], Outcome]
 
 
 def shrink(failed: Outcome, run: Run, *, attempts: int = 400) -> Outcome:
-    """The outcome of the shortest schedule found in this many runs that fails as `failed` did."""
+    """Return the outcome of the shortest schedule, found in `attempts` runs, that fails like
+    `failed`.
+    """
     if failed.violation is None:
         raise ValueError("there is nothing to shrink: the run did not fail")
     search = _Search(failed, failed.violation.invariant, run, attempts)
@@ -29,7 +30,7 @@ def shrink(failed: Outcome, run: Run, *, attempts: int = 400) -> Outcome:
 
 
 class _Search:
-    """The best so far, and how much more may be tried."""
+    """The state of a shrinking search: the shortest failure so far and the attempts left."""
 
     def __init__(self, failed: Outcome, invariant: str, run: Run, attempts: int) -> None:
         self.best = failed
@@ -38,14 +39,16 @@ class _Search:
         self._left = attempts
 
     def cut_end(self) -> None:
-        """What was to come after the violation has no part in it."""
+        """Drop the events scheduled after the violation, which cannot have caused it."""
         schedule, seconds = self.best.schedule, self.best.seconds
         before = [event for event in schedule.events if event.at <= seconds]
         if len(before) < len(schedule.events):
             self._try(before)
 
     def without_pieces(self, size: int) -> bool:
-        """Leave out pieces of this many events, one after another; whether any could go."""
+        """Try removing each chunk of `size` events. Return whether this size is worth another
+        pass.
+        """
         shorter = False
         start = 0
         while start < len(self.best.schedule.events):

@@ -1,4 +1,4 @@
-"""A snapshot on its way from one member in memory to another, which may be on another loop."""
+"""An in-memory snapshot transfer between two members, which may be on different event loops."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -9,7 +9,7 @@ from podling.controlplane.replica.transport import Receiver, SnapshotRefused
 
 
 class SnapshotStream:
-    """Made by the sender, on its loop."""
+    """One snapshot transfer. The sender creates it on its own event loop."""
 
     def __init__(
         self, message: InstallSnapshot, size: int, receiver: asyncio.AbstractEventLoop
@@ -20,27 +20,31 @@ class SnapshotStream:
         self._pieces: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._sender = asyncio.get_running_loop()
         self._offset: asyncio.Future[int] = self._sender.create_future()
-        """Where the receiver wants it to begin."""
+        """The offset at which the receiver wants the transfer to start."""
         self._outcome: asyncio.Future[str] = self._sender.create_future()
-        """Why it was refused; empty if it was taken."""
+        """The reason why the snapshot was refused, or an empty string if it was accepted."""
         self._receiving: asyncio.Task[None] | None = None
 
     # For the sender.
 
     async def begin(self) -> int:
-        """Where to begin; raises SnapshotRefused."""
+        """Wait for the receiver and return the offset to start from. Raises SnapshotRefused."""
         either: set[asyncio.Future[Any]] = {self._offset, self._outcome}
         await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
         self._check()
         return self._offset.result()
 
     def put(self, piece: bytes) -> None:
-        """Raises SnapshotRefused if the transfer is known to fail."""
+        """Send one chunk. Raises SnapshotRefused if the transfer is already known to have
+        failed.
+        """
         self._check()
         self._loop.call_soon(self._pieces.put_nowait, piece)
 
     async def end(self) -> None:
-        """Wait until the receiver has it; raises SnapshotRefused."""
+        """Finish the transfer and wait until the receiver has accepted it. Raises
+        SnapshotRefused.
+        """
         self._loop.call_soon(self._pieces.put_nowait, None)
         if reason := await self._outcome:
             raise SnapshotRefused(reason)
@@ -55,11 +59,11 @@ class SnapshotStream:
         self._settle(reason)
 
     def received_by(self, task: "asyncio.Task[None]") -> None:
-        """The task that is cancelled if the stream breaks."""
+        """Register the receiving task, which is canceled if the stream breaks."""
         self._receiving = task
 
     async def receive(self, receiver: Receiver) -> None:
-        """Hand on what comes."""
+        """Pass the incoming snapshot to `receiver` and report the result to the sender."""
         try:
             offset = await receiver.snapshot_kept(self._message, self._size)
             self._sender.call_soon(self._offset.set_result, offset)
@@ -80,7 +84,7 @@ class SnapshotStream:
     # For the network.
 
     def break_off(self) -> None:
-        """The way is gone, or one of the two."""
+        """Abort the transfer because the link or one of the two members is down."""
         self._settle("the way to the member is gone")
         if self._receiving is not None:
             self._loop.call_soon(self._receiving.cancel)

@@ -1,4 +1,4 @@
-"""A client that watches, and detects missing, duplicate and wrong events."""
+"""A simulated watch client that detects missing, duplicate and wrong events."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -19,13 +19,13 @@ from podling.simulate.store.member import Member, SimulatedServer
 from podling.simulate.traces import Trace
 
 RETRY = 0.3
-"""Seconds until it tries another member."""
+"""Seconds before a broken watch is resumed on another member."""
 
 INVARIANT = "watches are complete and in order"
 
 
 class Watching:
-    """One watch, for ever: it goes on at another member where it was left."""
+    """A watch that runs forever. When it breaks, it resumes on another member where it left off."""
 
     def __init__(
         self,
@@ -36,11 +36,11 @@ class Watching:
         history: CommittedHistory,
         trace: Trace,
     ) -> None:
-        """`start` is the first revision of interest; 0 for what comes from now on."""
+        """`start` is the first revision to watch, or 0 to start at the current one."""
         self.name = name
         self._span = span
         self._next = start
-        """The first revision of which it has not been sent everything; 0: not known yet."""
+        """The first revision not yet completely received, or 0 if that is not known yet."""
         self._clients = clients
         self._history = history
         self._trace = trace
@@ -48,7 +48,7 @@ class Watching:
 
     @property
     def is_complete(self) -> bool:
-        """Whether it has been sent everything that was committed."""
+        """Whether the watch has received every committed event in its range."""
         return self._next > 0 and not self._expected(self._history.revision)
 
     async def run(self, members: Sequence[Member], member: Member) -> None:
@@ -66,7 +66,7 @@ class Watching:
             await asyncio.sleep(RETRY)
 
     async def _read(self, server: SimulatedServer, emit: Callable[[WatchResponse], None]) -> None:
-        """On the member's loop: forward every response until the stream ends."""
+        """Forward every watch response until the stream ends. Runs on the member's event loop."""
         user = await identify(server, ADMINISTRATOR)
         stream = server.store.watch_stream()
         try:

@@ -1,4 +1,4 @@
-"""What clients do, each under the verb by which a schedule names it."""
+"""Schedule verbs for client requests. A schedule refers to each function by its name."""
 
 from collections.abc import Callable, Mapping
 
@@ -14,17 +14,17 @@ EVERYTHING = (b"\0", b"\0")
 def put(
     world: World, member: Target, key: str, value: str, user: str = ROOT, size: int = 0
 ) -> None:
-    """The value is made this many bytes long at least."""
+    """Put a key, padding the value to at least `size` bytes."""
     _request(world, member, rq.PutRequest(key.encode(), value.ljust(size, ".").encode()), user)
 
 
 def get(world: World, member: Target, key: str, user: str = ROOT) -> None:
-    """A linearizable read."""
+    """Read a key with a linearizable read."""
     _request(world, member, rq.RangeRequest(key.encode()), user)
 
 
 def peek(world: World, member: Target, key: str, user: str = ROOT) -> None:
-    """A read that is content with what the member happens to know."""
+    """Read a key with a serializable read, which may return stale data."""
     _request(world, member, rq.RangeRequest(key.encode(), serializable=True), user)
 
 
@@ -60,7 +60,7 @@ def swap(world: World, member: Target, key: str, value: str) -> None:
 def put_both(
     world: World, member: Target, first: str, second: str, value: str, user: str = ROOT
 ) -> None:
-    """Two keys in one transaction, if the first exists."""
+    """Put two keys in one transaction if the first exists. Otherwise put only the first."""
     keys = (first.encode(), second.encode())
     compare = rq.Compare(keys[0], rq.CompareTarget.VERSION, rq.CompareResult.GREATER, 0)
     success = [rq.PutRequest(key, value.encode()) for key in keys]
@@ -69,13 +69,13 @@ def put_both(
 
 
 def compact(world: World, member: Target, keep: int) -> None:
-    """Forget all but the last `keep` revisions."""
+    """Compact away all but the last `keep` revisions."""
     if world.history.revision > keep:
         _request(world, member, rq.CompactionRequest(world.history.revision - keep))
 
 
 def lease(world: World, member: Target, number: int, ttl: int, key: str, keep: float) -> None:
-    """Grant a lease, attach a key, keep it alive for `keep` seconds, then leave it."""
+    """Grant a lease, attach a key, keep it alive for `keep` seconds, then let it expire."""
     target = world.target(member)
     if target is not None:
         name = world.client()

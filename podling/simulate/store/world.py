@@ -1,6 +1,6 @@
-"""The simulated world of one run: members, the ways between them, clients, and who watches them.
+"""Everything in one simulation run: the members, their network, the clients and the checkers.
 
-It does nothing by itself: a `Director` carries out a schedule in it, by verbs such as `crash`.
+The world does nothing by itself. A `Director` runs a schedule in it, with verbs such as `crash`.
 """
 
 import random
@@ -30,7 +30,7 @@ Target = int | str
 
 
 class World:
-    """All that a schedule can reach."""
+    """All the simulated parts that a schedule's verbs can act on."""
 
     def __init__(self, schedule: Schedule, bug: NoBug | None = None) -> None:
         settings = schedule.settings
@@ -46,7 +46,7 @@ class World:
         self.history = CommittedHistory(self.trace, followers)
         self.raft = RaftInvariants(self.trace)
         self.loop = self.time.new_loop("director")
-        """Of those who stand outside: who carries out the schedule, and the clients."""
+        """The event loop of everything outside the members: the director and the clients."""
         self.clients = Clients(
             self.loop,
             self.history,
@@ -56,7 +56,9 @@ class World:
             self.rng("clients"),
         )
         self.logins: dict[str, Login] = {}
-        """As whom users ask, by their names; without a token of theirs by certificate."""
+        """The current login of each user, by name. Users without an entry use a client
+        certificate.
+        """
         dependencies = MemberDependencies(
             self.time, self.network, self.trace, self.history, self.raft, bug or NoBug()
         )
@@ -80,11 +82,15 @@ class World:
         self._names = 0
 
     def rng(self, purpose: str) -> random.Random:
-        """Rng of their own, so that events left out change as little as can be."""
+        """Return a separate random generator for `purpose`, so that removing events changes little
+        else.
+        """
         return random.Random(f"{self.schedule.seed}/{purpose}")
 
     def target(self, name: Target) -> Member | None:
-        """A member by number, or `leader`: the leader of the newest term."""
+        """Return a member by number or, for `leader`, the leader of the newest term. None if there
+        is none.
+        """
         if name != "leader":
             return self.members.get(int(name))
         leading = [
@@ -96,35 +102,37 @@ class World:
         return self.members[max(leading)[1]] if leading else None
 
     def later(self, seconds: float, action: Callable[[], None]) -> None:
-        """Do something after this many seconds of true time."""
+        """Call `action` after `seconds` of true time."""
         self.loop.call_later(seconds, action)
 
     def spawn(self, work: Coroutine[Any, Any, object], name: str) -> None:
-        """A client begins to work."""
+        """Start a client's work as a background task."""
         self._tasks.spawn(work, name=name)
 
     def login(self, user: str) -> Login:
-        """As whom a user asks now."""
+        """Return the credentials that `user` currently sends requests with."""
         return self.logins.get(user, Login(user))
 
     def client(self) -> str:
-        """The name of a new client."""
+        """Return a unique name for a new client."""
         self._names += 1
         return f"client-{self._names}"
 
     def present(self) -> list[Member]:
-        """The current members, according to the newest report of any of them."""
+        """Return the current members, according to the newest membership that any member
+        reported.
+        """
         return [self.members[number] for number in sorted(self.membership().members)]
 
     def membership(self) -> Membership:
-        """The newest that a member knows to be committed."""
+        """Return the newest membership that any member has known to be committed."""
         for each in self.members.values():
             if each.server:
                 self.learn(each.server.replica.membership)
         return self._learned
 
     def learn(self, membership: Membership) -> None:
-        """A member has reported this; all who know of it may be down before long."""
+        """Remember a reported membership, because all members that know it may soon be down."""
         self._learned = max(self._learned, membership, key=lambda each: each.version)
 
     def _client_died(self, name: str, error: BaseException) -> None:

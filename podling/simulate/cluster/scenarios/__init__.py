@@ -1,6 +1,6 @@
-"""What users do to a simulated cluster; together the scenarios make every controller write.
+"""Scenarios of user actions on a simulated cluster. Together they make every controller write.
 
-A scenario waits for each step to be complete, so that what is created does not depend on timing.
+A scenario waits for each step to complete, so the set of created objects does not depend on timing.
 """
 
 from collections.abc import Mapping

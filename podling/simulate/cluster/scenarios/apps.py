@@ -1,4 +1,4 @@
-"""Scenarios of Deployments, DaemonSets and the autoscaler of pods."""
+"""Scenarios for Deployments, DaemonSets and the HorizontalPodAutoscaler."""
 
 from podling.kube import kinds
 from podling.kube.kinds import DAEMON_SET, DEPLOYMENT, POD
@@ -16,7 +16,9 @@ async def rolled_out(user: User, name: str, count: int) -> None:
 
 
 async def deployments(user: User) -> None:
-    """Behind a Service: rolled forward and back, evicted within a budget, scaled, recreated."""
+    """Roll a Deployment behind a Service forward and back, evict within a budget, scale and
+    recreate.
+    """
     await user.create(DEPLOYMENT, "web", specs.workload("web", replicas=4, revisionHistoryLimit=1))
     await rolled_out(user, "web", 4)
     await user.create(kinds.SERVICE, "web", {"selector": {"app": "web"}, "ports": [{"port": 80}]})
@@ -43,7 +45,7 @@ async def deployments(user: User) -> None:
 
 
 async def daemon_sets(user: User) -> None:
-    """Rolled without and with surge; a node joins, and is tainted."""
+    """Roll out a DaemonSet without and with surge, then add a node and taint it."""
 
     async def runs_on(count: int) -> None:
         await user.until_status(
@@ -68,7 +70,7 @@ async def daemon_sets(user: User) -> None:
 
 
 async def autoscaling(user: User) -> None:
-    """A Deployment follows its load up and down."""
+    """Check that the autoscaler scales a Deployment up and down with its load."""
     await user.create(kinds.CONFIG_MAP, LOAD, data={"millicores": "1000"})
     await user.create(DEPLOYMENT, "shop", specs.workload("shop"))
     scaler = specs.autoscaler("shop", behavior={"scaleDown": {"stabilizationWindowSeconds": 30}})

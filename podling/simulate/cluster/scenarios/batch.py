@@ -6,7 +6,7 @@ from podling.simulate.cluster.user import User
 
 
 async def jobs(user: User) -> None:
-    """Each pod that ends is counted once, and no work is done twice."""
+    """Check that Jobs count each finished pod once and do no work twice."""
     indexed = specs.job(3, "0 1 0", completionMode="Indexed", completions=3, parallelism=2)
     await user.create(JOB, "parallel", specs.job(completions=5, parallelism=2))
     await user.create(JOB, "indexed", indexed | {"backoffLimitPerIndex": 1})
@@ -28,7 +28,9 @@ async def jobs(user: User) -> None:
 
 
 async def cron_jobs(user: User) -> None:
-    """Each time of a schedule has one Job, even if no finished Job is kept to show it."""
+    """Check that each scheduled time of a CronJob creates one Job, even if finished Jobs are not
+    kept.
+    """
     schedule = "1,4 0 * * *"
     for name, spec in {
         "kept": specs.cron_job(schedule, successfulJobsHistoryLimit=1),

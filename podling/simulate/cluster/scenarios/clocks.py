@@ -9,7 +9,9 @@ HOUR = 3600
 
 
 async def clock_jumps(user: User) -> None:
-    """What is due after a sleep happens on waking, and a step back delays nothing."""
+    """Check that deadlines missed during a sleep fire on waking, and a backward step delays
+    nothing.
+    """
     await user.create(CRON_JOB, "nightly", specs.cron_job("0 19 * * *"))
     await user.create(JOB, "expiring", specs.job(ttlSecondsAfterFinished=12 * HOUR))
     await user.create(JOB, "limited", specs.job(100 * HOUR, activeDeadlineSeconds=12 * HOUR))

@@ -1,4 +1,4 @@
-"""Scenarios of garbage collection, namespaces with quotas, and credentials."""
+"""Scenarios for garbage collection, namespaces with quotas, and credentials."""
 
 import asyncio
 import base64
@@ -29,7 +29,9 @@ WIDGETS = {
 
 
 async def garbage(user: User) -> None:
-    """Dependents are orphaned, adopted and deleted, also those of a custom kind."""
+    """Check that dependents are orphaned, adopted and deleted, including those of a custom
+    resource.
+    """
     old = {"replicas": 2, "template": specs.template("web")}
     await user.create(REPLICATION_CONTROLLER, "web", old)
     await user.until_status(REPLICATION_CONTROLLER, "web", readyReplicas=2)
@@ -61,7 +63,7 @@ async def garbage(user: User) -> None:
 
 
 async def namespaces(user: User) -> None:
-    """A quota holds at every moment; a namespace goes with all that is in it."""
+    """Check that a quota is never exceeded and that deleting a namespace deletes its content."""
     await user.create(kinds.RESOURCE_QUOTA, "limit", {"hard": {"pods": "3"}})
     await user.until_status(kinds.RESOURCE_QUOTA, "limit", used={"pods": "0"})
     with user.always("the quota holds", lambda: len(user.ready("web")) <= 3):
@@ -81,7 +83,7 @@ async def namespaces(user: User) -> None:
 
 
 async def identity(user: User) -> None:
-    """A token is issued, a certificate signed, a role aggregated, `cluster-info` restored."""
+    """Issue a token, sign a certificate, aggregate a role and have `cluster-info` restored."""
     account = {"annotations": {"kubernetes.io/service-account.name": "robot"}}
     await user.create(kinds.SERVICE_ACCOUNT, "robot")
     await user.create(

@@ -1,4 +1,4 @@
-"""Scenarios of nodes that fail, come and go, or are full."""
+"""Scenarios in which nodes fail, are added or removed, or are full."""
 
 import asyncio
 
@@ -18,7 +18,7 @@ DISRUPTIONS_IGNORED = {
 
 
 async def node_failure(user: User) -> None:
-    """Pods leave a node that stops responding, and then one whose machine is deleted."""
+    """Check that pods leave a node that stops responding, and then one whose machine is deleted."""
 
     async def run_on(node: str) -> None:
         await user.change(NODE, node, unschedulable=False)
@@ -48,7 +48,7 @@ async def node_failure(user: User) -> None:
 
 
 async def node_autoscaling(user: User) -> None:
-    """A node is added for a pod, and drained when what is left on it fits elsewhere."""
+    """Check that a node is added for a pending pod, and drained once its pods fit elsewhere."""
     await user.create(POD, "never-fits", specs.pod(cpu="100"))
     for number in range(3):
         await user.create(POD, f"large-{number}", specs.pod(cpu="4"))
@@ -63,9 +63,9 @@ async def node_autoscaling(user: User) -> None:
 
 
 async def preemption(user: User) -> None:
-    """No node gets more than it can take, and an important pod displaces exactly one other.
+    """Check that no node is overcommitted and that a high-priority pod preempts exactly one other.
 
-    A pod that was marked for disruption, and then not deleted, loses the mark.
+    Also check that a pod loses its DisruptionTarget condition if it is not deleted afterwards.
     """
     await user.machines.create_instance(autoscaled=False)  # the last that there may be
     await user.create(kinds.PRIORITY_CLASS, "high", value=1000)
@@ -84,7 +84,7 @@ async def preemption(user: User) -> None:
 
 
 async def devices(user: User) -> None:
-    """Two pods take turns at the one device there is."""
+    """Check that two pods take turns using the only available device."""
     await user.machines.create_instance(autoscaled=False)  # the last that there may be
     pool = {"name": "node-1", "generation": 1, "resourceSliceCount": 1}
     offer = {"driver": "gpu.example.com", "nodeName": "node-1", "devices": [{"name": "gpu"}]}

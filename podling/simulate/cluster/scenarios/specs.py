@@ -1,4 +1,4 @@
-"""The specs of the objects that scenarios create. Pure."""
+"""Builders for the specs of the objects that scenarios create. No I/O."""
 
 from typing import Any
 
@@ -12,7 +12,7 @@ def pod(image: str = "app:1", cpu: str = "100m", **spec: Any) -> Object:
 
 
 def template(app: str, image: str = "app:1", **spec: Any) -> Object:
-    """Of pods with the label `app`; `spec` as for `pod`."""
+    """Return a pod template with the label `app`. `spec` is passed on to `pod`."""
     return {"metadata": {"labels": {"app": app}}, "spec": pod(image, **spec)}
 
 
@@ -21,12 +21,12 @@ def selecting(app: str, **spec: Any) -> Object:
 
 
 def workload(app: str, **spec: Any) -> Object:
-    """Of a Deployment, ReplicaSet, StatefulSet or DaemonSet."""
+    """Return the spec of a Deployment, ReplicaSet, StatefulSet or DaemonSet."""
     return selecting(app, template=template(app)) | spec
 
 
 def job(seconds: float = 3, exit_codes: str = "0", **spec: Any) -> Object:
-    """Its pods run for `seconds`; see EXIT_CODES."""
+    """Return the spec of a Job whose pods run for `seconds`. See EXIT_CODES for `exit_codes`."""
     metadata = {"annotations": {RUNS_FOR: str(seconds), EXIT_CODES: exit_codes}}
     return {"template": {"metadata": metadata, "spec": pod(restartPolicy="Never")}, **spec}
 
@@ -40,6 +40,6 @@ def claim(**spec: Any) -> Object:
 
 
 def autoscaler(deployment: str, **spec: Any) -> Object:
-    """Aims at 80 % of the requested processor time."""
+    """Return the spec of a HorizontalPodAutoscaler that targets 80% of the requested CPU."""
     target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": deployment}
     return {"scaleTargetRef": target, "maxReplicas": 4, **spec}

@@ -11,7 +11,9 @@ from podling.simulate.cluster.user import User
 
 
 async def stateful_sets(user: User) -> None:
-    """Rolled up to a partition, and back; scaled down and deleted, with its claims."""
+    """Roll a StatefulSet out to a partition and back, scale it down, and delete it with its
+    claims.
+    """
 
     async def has(count: int, updated: int) -> None:
         await user.until_status(
@@ -41,7 +43,7 @@ async def stateful_sets(user: User) -> None:
 
 
 async def volumes(user: User) -> None:
-    """Claims are bound, provisioned, expanded, protected while in use, and reclaimed."""
+    """Check that claims are bound, provisioned, expanded, protected while in use, and reclaimed."""
     by_hand = {"storageClassName": "manual", "accessModes": ["ReadWriteOnce"]}
     by_hand_volume = {**by_hand, "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"}}
     await user.create(VOLUME, "manual", by_hand_volume)
