@@ -3,6 +3,8 @@
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests import quick
+
 # How long an example takes depends on what else the machine does. The examples are the same in
 # every run, so that what is said of a change depends on nothing but the change; to look for others,
 # run with `--hypothesis-profile=search`.
@@ -14,11 +16,22 @@ settings.load_profile("podling")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--slow", action="store_true", help="run the tests marked `slow`, too")
+    parser.addoption("--slow", action="store_true", help="also run the tests marked `slow`")
+    parser.addoption("--foreign", metavar="NAME", help="run only the tests marked `foreign(NAME)`")
+    parser.addoption("--quick", action="store_true", help="run only what tests/quick.py allows")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("--quick"):
+        config.pluginmanager.register(quick.QuickRun())
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if not config.getoption("--slow"):
-        slow = [item for item in items if item.get_closest_marker("slow")]
-        config.hook.pytest_deselected(items=slow)
-        items[:] = [item for item in items if not item.get_closest_marker("slow")]
+    def is_chosen(item: pytest.Item) -> bool:
+        foreign = item.get_closest_marker("foreign")
+        if foreign or config.getoption("--foreign"):
+            return bool(foreign) and foreign.args[0] == config.getoption("--foreign")
+        return config.getoption("--slow") or not item.get_closest_marker("slow")
+
+    config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
+    items[:] = filter(is_chosen, items)

@@ -1,4 +1,4 @@
-"""Programs in Go that `scripts/test --all` builds from tests/e2e/go."""
+"""Finds the Go programs that `scripts/test-foreign` builds."""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ BUILT = Path(__file__).resolve().parents[2] / ".venv" / "go"
 
 
 def go_program(name: str) -> Path:
-    """Where it is; the test is skipped where it was not built, because that takes long."""
+    """Return the path of the program, or skip the test if it has not been built."""
     if not (BUILT / name).exists():
         pytest.skip(f"{name} is not built; scripts/build_go_clients does it")
     return BUILT / name

@@ -10,7 +10,7 @@ import pytest
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.foreign("helm")]
 
 CHART = str(Path(__file__).with_name("chart"))
 WAIT = ("--wait", "--timeout=100s")

@@ -59,7 +59,9 @@ def built() -> Path:
     return go_program("kubectl-1.35")
 
 
-@pytest.fixture(params=[installed, found, built])
+@pytest.fixture(
+    params=[installed, found, pytest.param(built, marks=pytest.mark.foreign("kubectl"))]
+)
 def kubectl(request: pytest.FixtureRequest, podling_namespace: ClusterNamespace) -> Kubectl:
     program = request.param()
 

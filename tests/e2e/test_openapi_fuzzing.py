@@ -21,9 +21,9 @@ TOKEN = "of-the-fuzzer"
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.slow,
+    pytest.mark.foreign("schemathesis"),
     pytest.mark.timeout(3600),
-    pytest.mark.skipif(not SCHEMATHESIS.exists(), reason="`scripts/test --all` installs it"),
+    pytest.mark.skipif(not SCHEMATHESIS.exists(), reason="scripts/test-foreign installs it"),
     pytest.mark.podling(nodes=0, controllers="", static_tokens=f"{TOKEN},fuzzer,1,system:masters"),
 ]
 

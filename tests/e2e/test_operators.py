@@ -34,7 +34,9 @@ def controller_runtime(namespace: str) -> list[str]:
     return [str(go_program("greeter")), namespace]
 
 
-@pytest.fixture(params=[kopf, controller_runtime])
+@pytest.fixture(
+    params=[kopf, pytest.param(controller_runtime, marks=pytest.mark.foreign("operator"))]
+)
 def namespace(
     request: pytest.FixtureRequest, podling_namespace: ClusterNamespace
 ) -> Iterator[ClusterNamespace]:

@@ -76,7 +76,7 @@ def test_containers_outlive_a_crash_and_end_with_a_stop(folder: Path) -> None:
     assert (process.returncode, marked(f"sleep\0{seconds}")) == (0, [])
 
 
-@pytest.mark.slow
+@pytest.mark.foreign("critest")
 def test_crictl(folder: Path) -> None:
     program = [go_program("crictl"), "-t", "60s", "-r", f"unix://{folder}/runtime/cri.sock"]
 
@@ -146,7 +146,7 @@ def critest_images() -> dict[str, MadeImage]:
     }
 
 
-@pytest.mark.slow
+@pytest.mark.foreign("critest")
 @pytest.mark.timeout(1200)
 def test_critest(folder: Path) -> None:
     """In namespaces of its own, as critest mounts, and opens ports. `-s` shows the counts."""

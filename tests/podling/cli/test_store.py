@@ -32,9 +32,9 @@ def refused(*arguments: str, environment: dict[str, str] | None = None) -> str:
         (["--heartbeat-interval=soon"], "'soon' is not a valid int"),
         (["--experimental-corrupt-check-time=soon"], "'soon' is not a duration"),
         (["--auth-token=jwt,sign-method=none,priv-key=k"], "sign-method=none is not one of"),
-        (["--wal-dir=w"], "--wal-dir=w is not taken: The log is in the data directory."),
-        (["--enable-v2"], "--enable-v2=true is not taken: The API of etcd 2 is not served."),
-        (["--proxy=on"], "--proxy=on is not taken"),
+        (["--wal-dir=w"], "--wal-dir=w is not supported: The log is always in the data directory."),
+        (["--enable-v2"], "--enable-v2=true is not supported: The etcd v2 API is not served."),
+        (["--proxy=on"], "--proxy=on is not supported"),
         (["--peer-crl-file=c"], "No such option"),
         (["stray"], "No such command 'stray'"),
     ],
@@ -114,7 +114,7 @@ def test_the_file_may_be_named_in_the_environment(tmp_path: Path) -> None:
 def test_help_has_the_flags_by_section() -> None:
     text = CliRunner().invoke(main, ["store", "-h"]).output
     sections = [line for line in text.splitlines() if line.endswith(":") and line[0] != " "]
-    assert sections[:3] == ["Member:", "Clustering:", "Security towards clients:"]
+    assert sections[:3] == ["Member:", "Clustering:", "Client TLS:"]
     assert sections[-4:] == ["Taken without effect:", "Configuration:", "Other:", "Commands:"]
     assert "[default: etcd-cluster]" in text
     assert "--corrupt-check-time" in text and "--experimental" not in text

@@ -350,7 +350,7 @@ def _without_effect(flags: StoreFlags, given: Collection[str]) -> list[str]:
         flag, value = f"--{each.name.replace('_', '-')}", getattr(flags, each.name)
         if "only_default" in each.metadata and value != each.default:
             shown = str(value).lower() if isinstance(value, bool) else value
-            raise SettingsError(f"{flag}={shown} is not taken: {each.metadata['help']}")
+            raise SettingsError(f"{flag}={shown} is not supported: {each.metadata['help']}")
         idle.append(flag)
     return [f"without effect here: {', '.join(idle)}"] if idle else []
 

@@ -160,7 +160,7 @@ def test_flags_that_scripts_give_by_habit_are_taken_and_said_to_have_no_effect()
         ({"auth_token_ttl": 0}, "--auth-token-ttl must be more than 0"),
         ({"bcrypt_cost": 3}, "--bcrypt-cost=3 must be from 4 to 31"),
         ({"corrupt_check_time": "often"}, "--corrupt-check-time: 'often' is not a duration"),
-        ({"enable_v2": True}, "--enable-v2=true is not taken: The API of etcd 2"),
+        ({"enable_v2": True}, "--enable-v2=true is not supported: The etcd v2 API"),
         ({"force_new_cluster": True}, "podling store recover --force-new-cluster"),
         ({"auto_compaction_mode": "daily"}, "must be periodic or revision, not 'daily'"),
         ({"auto_compaction_retention": "long"}, "--auto-compaction-retention: 'long' is not a"),

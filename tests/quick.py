@@ -1,0 +1,39 @@
+"""Chooses the tests of `scripts/test --quick`: fast ones that start no process."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parent
+LEFT_OUT = ["e2e", "faults", "machines", "releases"]
+"""Directories and files whose tests start processes or take long."""
+PROCESS_EVENTS = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn"})
+
+
+class QuickRun:
+    """A pytest plugin that leaves those out, and fails any other test that starts a process."""
+
+    def __init__(self):
+        self._left_out = {ROOT / name for name in LEFT_OUT}
+        self._started = []
+        sys.addaudithook(self._audit)
+
+    def _audit(self, event, arguments):
+        # In a checkout, Podling asks git for its version.
+        if event in PROCESS_EVENTS and arguments[:1] != ("git",):
+            self._started.append(arguments[:2])
+
+    def pytest_ignore_collect(self, collection_path):
+        return collection_path in self._left_out or None
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_setup(self):
+        self._started.clear()
+        return (yield)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self):
+        result = yield
+        assert not self._started, f"it started {self._started[0]}: add its file to tests/quick.py"
+        return result
