@@ -1,0 +1,116 @@
+"""Follows a guide as a reader would: saves its files, types its commands, compares the output.
+
+* A block that starts with a comment such as `# web.yaml` is saved under that name.
+* In a `console` block, `$ ` starts a command, which must succeed. Each line after it must appear
+  in its output, apart from what differs between runs (`VARYING`); `...` stands for anything.
+* Other blocks are illustrations.
+"""
+
+import re
+import subprocess
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.e2e.waiting import eventually
+
+BLOCK = re.compile(r"^```(\w+)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+FILE_NAME = re.compile(r"# ([\w/-]+\.\w+)\n")
+COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
+QUERY = re.compile(r"curl |podling status|kubectl (get|logs) ")
+"""Commands that change nothing. They are repeated until the cluster has caught up."""
+VARYING = {
+    "ADDRESS": r"\b\d+(\.\d+){3}\b",
+    "AGE": r"\b(\d+m)?[\d.]+s\b",
+    "MEMBER": r"\b(replica|node)-\d\b",
+    "SUFFIX": r"(-[b-df-hj-np-tv-z2-9]{5,10})+\b",
+    "DIRECTORY": r"\S*/\.podling\b",
+}
+KEEP_VARIABLES = ". ./.variables; trap 'export -p >.variables' EXIT; set -a"
+PATIENCE_SECONDS = 120
+
+
+@dataclass(frozen=True)
+class File:
+    name: str
+    text: str
+
+
+@dataclass(frozen=True)
+class Command:
+    text: str
+    expected: str
+
+
+def steps(markdown: str) -> Iterator[File | Command]:
+    for language, text in BLOCK.findall(markdown):
+        if language == "console":
+            yield from (Command(*found) for found in COMMAND.findall(text))
+        elif name := FILE_NAME.match(text):
+            yield File(name[1], text)
+
+
+def missing_lines(expected: str, printed: str) -> list[str]:
+    lines = [_normalized(line) for line in printed.splitlines()]
+    return [line for line in expected.splitlines() if line and not _occurs(line, lines)]
+
+
+def _occurs(expected: str, lines: list[str]) -> bool:
+    pattern = ".*".join(re.escape(_normalized(part)) for part in expected.split("..."))
+    return any(re.fullmatch(pattern, line) for line in lines)
+
+
+def _normalized(line: str) -> str:
+    for name, pattern in VARYING.items():
+        line = re.sub(pattern, name, line)
+    return " ".join(line.split())
+
+
+class Reader:
+    """A user's terminal: the variables that one command sets are there for the next."""
+
+    def __init__(self, directory: Path, environment: Mapping[str, str]) -> None:
+        self._directory = directory
+        self._environment = environment
+        (directory / ".variables").touch()
+
+    def follow(self, markdown: str) -> None:
+        for step in steps(markdown):
+            if isinstance(step, File):
+                path = self._directory / step.name
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_text(step.text)
+            elif QUERY.match(step.text):
+                self._repeat(step)
+            else:
+                problem = self._attempt(step)
+                assert not problem, problem
+
+    def _attempt(self, command: Command) -> str:
+        """Run the command once. Return what went wrong, or an empty string."""
+        done = subprocess.run(
+            ["bash", "-ec", f"{KEEP_VARIABLES}\n{command.text}"],
+            cwd=self._directory,
+            env=self._environment,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=PATIENCE_SECONDS + 60,
+            check=False,
+        )
+        if done.returncode:
+            return f"$ {command.text}\nexited with {done.returncode}:\n{done.stdout}"
+        if missing := missing_lines(command.expected, done.stdout):
+            return f"$ {command.text}\ndid not print {missing}, but:\n{done.stdout}"
+        return ""
+
+    def _repeat(self, command: Command) -> None:
+        problem = ""
+
+        def succeeds() -> bool:
+            nonlocal problem
+            problem = self._attempt(command)
+            return not problem
+
+        eventually(succeeds, PATIENCE_SECONDS, lambda: problem)

@@ -1,0 +1,63 @@
+"""The guides, word for word, against real clusters. `tests/machines` runs the one on machines."""
+
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.docs.guide_runner import Reader
+from tests.e2e.shell import Shell
+
+pytestmark = pytest.mark.e2e
+
+GUIDES = Path(__file__).parents[2] / "docs/guide"
+PATH = os.pathsep.join((str(Path(sys.executable).parent), os.environ["PATH"]))
+
+
+@pytest.fixture
+def reader(tmp_path):
+    """Has an empty home directory, where the guides put their cluster."""
+    own = ("KUBE", "PODLING_DIR", "PYTEST_", "HELM_", "XDG_CONFIG", "XDG_DATA")
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(own)}
+    # The real cache records which networks the clusters of other tests have taken.
+    cache = os.environ.get("XDG_CACHE_HOME") or str(Path.home() / ".cache")
+    changed = {"HOME": str(tmp_path), "PATH": PATH, "XDG_CACHE_HOME": cache, "no_proxy": "*"}
+    yield Reader(tmp_path, inherited | changed)
+    Shell(tmp_path / ".podling")("down", "--purge")
+
+
+def guide(name, section=""):
+    text = (GUIDES / f"{name}.md").read_text()
+    return text.split(f"\n## {section}\n")[1].split("\n## ")[0] if section else text
+
+
+def needs(program, source):
+    reason = f"`{program}` is neither on the PATH nor in .venv/bin; install {source}"
+    return pytest.mark.skipif(shutil.which(program, path=PATH) is None, reason=reason)
+
+
+@needs("curl", "curl")
+def test_getting_started(reader):
+    reader.follow(guide("getting-started"))
+
+
+@needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
+def test_a_helm_release_is_installed_upgraded_rolled_back_and_removed(reader):
+    reader.follow(guide("helm-and-operators", "Install a chart"))
+
+
+@pytest.mark.slow
+def test_an_operator_runs_as_a_deployment(reader):
+    reader.follow(guide("helm-and-operators", "Run an operator in the cluster"))
+
+
+@pytest.mark.slow
+def test_testing_an_operator(reader):
+    reader.follow(guide("testing"))
+
+
+@pytest.mark.slow
+def test_chaos(reader):
+    reader.follow(guide("chaos"))
