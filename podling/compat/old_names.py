@@ -22,12 +22,12 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
-    "podling.launcher.local_cluster": {"Wanted": "podling.launcher.cluster_spec:ClusterSpec"},
+    "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
 }
 """Module -> old name -> `module:name` of today, which is imported on first use."""
 
 KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
-    "podling.launcher.chaos": {"Chaos.__init__": {"dice": "rng"}},
+    "podling.launcher.chaos.processes": {"Chaos.__init__": {"dice": "rng"}},
     "podling.launcher.local_cluster": {
         "LocalCluster.__init__": {"dice": "rng"},
         "LocalCluster.up": {"wanted": "spec"},
@@ -41,10 +41,18 @@ KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
 """Module -> method -> old keyword argument -> today's."""
 
 ATTRIBUTES: Mapping[str, Mapping[str, str]] = {
-    "podling.launcher.layout": {"Layout.launcher_state": "shim_state"},
+    "podling.cluster.layout": {"Layout.launcher_state": "shim_state"},
     "podling.launcher.status": {"NodeState.launcher_pid": "shim_pid"},
 }
 """Module -> old attribute of a class -> today's."""
+
+SPEC_ARGUMENTS = (
+    "replicas", "nodes", "timings", "max_nodes", "max_pods", "network", "load_balancer_pool",
+    "hollow_nodes", "scheduler_config", "controllers", "static_tokens", "oidc", "advertise", "name",
+    "shared_volumes", "etcd_servers", "etcd_cafile", "etcd_certfile", "etcd_keyfile",
+    "registry_mirror", "insecure_registry",
+)  # fmt: skip
+"""The released order of the positional arguments of `ClusterSpec`; newer settings follow them."""
 
 KIND_ATTRIBUTES = (
     "categories", "selectable_defaults", "selectable_fields", "served_subresources", "short_names",

@@ -1,0 +1,100 @@
+"""Gives the ports of NodePort and LoadBalancer Services a node port each."""
+
+from podling.controlplane.apiserver.allocators.node_ports import RANGE, NodePorts, PortTaken
+from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
+from podling.controlplane.apiserver.strategies.networking.service_validation import (
+    HEALTH_CHECK_PORT,
+    needs_health_check,
+)
+from podling.kube.kinds import SERVICE
+from podling.kube.objects import errors, meta
+from podling.kube.objects.errors import FieldError
+from podling.kube.objects.meta import Object
+
+_ALLOCATED = "provided port is already allocated"
+
+
+def ports_of(service: Object | None) -> set[int]:
+    """The node ports a Service has."""
+    spec = (service or {}).get("spec") or {}
+    numbers = [port.get("nodePort") for port in spec.get("ports") or ()]
+    return {number for number in (*numbers, spec.get(HEALTH_CHECK_PORT)) if number}
+
+
+def wants_ports(service: Object) -> bool:
+    """Its ports are to be reachable on every node."""
+    spec = service["spec"]
+    if spec.get("type") == "LoadBalancer":
+        return bool(spec.get("allocateLoadBalancerNodePorts", True))
+    return bool(spec.get("type") == "NodePort")
+
+
+def _unallocated(service: Object) -> list[list[tuple[Object, str]]]:
+    """For each node port to draw, the fields that get it: TCP and UDP of one port share theirs."""
+    spec = service["spec"]
+    places: dict[object, list[tuple[Object, str]]] = {}
+    for port in spec.get("ports") or ():
+        if wants_ports(service) and not port.get("nodePort"):
+            places.setdefault(port.get("port"), []).append((port, "nodePort"))
+    if needs_health_check(spec) and not spec.get(HEALTH_CHECK_PORT):
+        places[HEALTH_CHECK_PORT] = [(spec, HEALTH_CHECK_PORT)]
+    return list(places.values())
+
+
+class ServiceNodePorts:
+    """Implements write_hooks.WriteHook for Services."""
+
+    def __init__(self, ports: NodePorts) -> None:
+        self._ports = ports
+
+    async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
+        had, requested = ports_of(old), ports_of(new)
+        wanted = requested - had
+        for port in sorted(wanted):
+            if port not in RANGE:
+                raise _invalid(
+                    new,
+                    port,
+                    "provided port is not in the valid range. "
+                    f"The range of valid ports is {RANGE[0]}-{RANGE[-1]}",
+                )
+        if dry_run:
+            if wanted and (taken := wanted & await self._ports.used()):
+                raise _invalid(new, min(taken), _ALLOCATED)
+            return Nothing()
+        missing = _unallocated(new)
+        try:
+            drawn = await self._ports.take(wanted, len(missing))
+        except PortTaken as error:
+            raise _invalid(new, error.port, _ALLOCATED) from error
+        for places, number in zip(missing, drawn, strict=True):
+            for holder, field in places:
+                holder[field] = number
+        return _Taken(self._ports, wanted | set(drawn), had - requested)
+
+    async def released(self, old: Object) -> None:
+        await self._ports.release(ports_of(old))
+
+
+class _Taken:
+    """The reservation of ports, and of those that are free once the write is done."""
+
+    def __init__(self, ports: NodePorts, taken: set[int], freed: set[int]) -> None:
+        self._ports = ports
+        self._taken = taken
+        self._freed = freed
+
+    async def commit(self) -> None:
+        await self._ports.release(self._freed)
+
+    async def rollback(self) -> None:
+        await self._ports.release(self._taken)
+
+
+def _invalid(service: Object, port: int, detail: str) -> errors.Invalid:
+    ports = service["spec"].get("ports") or ()
+    index = next((i for i, one in enumerate(ports) if one.get("nodePort") == port), 0)
+    is_check = service["spec"].get(HEALTH_CHECK_PORT) == port
+    path = f"spec.{HEALTH_CHECK_PORT}" if is_check else f"spec.ports[{index}].nodePort"
+    wrong = FieldError.invalid(path, port, detail)
+    return errors.Invalid(kind=SERVICE, name=meta.name(service), errors=[wrong])

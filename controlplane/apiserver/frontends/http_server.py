@@ -1,0 +1,352 @@
+"""The REST function over HTTPS: a thin adapter around aiohttp.
+
+It identifies the caller by the TLS layer's client certificate, lends the body to be read once it is
+known that the caller may send it, and writes the answer. A stream's pieces go to the transport
+without a task in between (`stream_sink`), so that one event reaches a thousand watchers without a
+thousand tasks. When the peer goes, the task that works for it is cancelled.
+"""
+
+import asyncio
+import socket
+import ssl
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Protocol
+from urllib.parse import parse_qsl
+
+from aiohttp import web
+from aiohttp.helpers import rfc822_formatted_time
+from aiohttp.http_exceptions import HttpProcessingError, LineTooLong
+from multidict import CIMultiDict
+
+from podling.aiokit import http_upgrade
+from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
+from podling.aiokit.anonymous_peers import AnonymousPeers
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.controlplane.apiserver.authentication import web_socket_tokens
+from podling.controlplane.apiserver.authorization import impersonation
+from podling.controlplane.apiserver.frontends import web_socket_body
+from podling.controlplane.apiserver.frontends.request_bodies import (
+    BodyBudget,
+    BodyShare,
+    RequestBody,
+)
+from podling.controlplane.apiserver.frontends.stream_sink import StreamSink, WriteCoalescer
+from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
+from podling.controlplane.apiserver.rest.request_handler import error_response
+from podling.controlplane.apiserver.users import ANONYMOUS, ANONYMOUS_USER, User, identify
+from podling.kube.objects import errors
+
+KEEP_ALIVE = 120.0
+"""Seconds an idle connection is kept: longer than Go's clients keep theirs (90)."""
+
+BACKLOG = 4096
+"""Connections that wait to be accepted; on a shared listener, also while every server is away."""
+
+REQUEST_LINE_MAX = 256 << 10
+"""Bytes: a label selector as long as a command line takes it (128 KiB), percent-encoded in part."""
+HEADER_MAX = 32 << 10
+"""Bytes: an OIDC token with hundreds of groups."""
+PARTS_MAX = 100
+"""Parameters of one query, and segments of one path."""
+
+
+class Handle(Protocol):
+    """Answers a request, and reads its body if that is called for."""
+
+    def __call__(self, request: ApiRequest, body: Body) -> Awaitable[ApiResponse]: ...
+
+
+#: Who is behind a client's certificate and the header `Authorization`. Raises ApiError.
+Authenticate = Callable[[Mapping[str, Any] | None, str], Awaitable[User]]
+
+
+@dataclass(frozen=True, slots=True)
+class TlsFiles:
+    """Paths of PEM files."""
+
+    certificate: str
+    key: str
+    client_ca: str
+    """Signs the certificates of clients."""
+
+
+@dataclass(frozen=True, slots=True)
+class HttpServerConfig:
+    """Where to listen."""
+
+    tls: TlsFiles | None
+    """None: plain HTTP, every caller anonymous."""
+    address: str = ""
+    """This server's own address; empty for none."""
+    port: int = 0
+    """0: a free one."""
+    listener_fd: int | None = None
+    """A listening socket that was inherited, which other servers listen on too."""
+    drain_seconds: float = 5.0
+    """How long requests may take to finish when the server stops."""
+    body_bytes_max: int = 64 << 20
+    """What the bodies of all requests may take together."""
+    timeouts: PeerTimeouts = field(default_factory=PeerTimeouts)
+
+
+def server_context(files: TlsFiles) -> ssl.SSLContext:
+    """Requests client certificates, and serves clients without one, too. Raises OSError."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.load_cert_chain(files.certificate, files.key)
+    context.load_verify_locations(files.client_ca)
+    context.verify_mode = ssl.CERT_OPTIONAL
+    context.set_alpn_protocols(["http/1.1"])
+    # Kubernetes' clients resume no sessions, and a ticket takes a third of a handshake's time.
+    context.num_tickets = 0
+    context.options |= ssl.OP_NO_RENEGOTIATION
+    return context
+
+
+class StatusProtocol(web.RequestHandler):
+    """One connection. What is not valid HTTP gets a Status, and leaves no traceback in the log."""
+
+    def handle_error(
+        self,
+        request: web.BaseRequest,
+        status: int = 500,
+        exc: BaseException | None = None,
+        message: str | None = None,
+    ) -> web.StreamResponse:
+        if not isinstance(exc, HttpProcessingError) or request.writer.output_size:
+            return super().handle_error(request, status, exc, message)
+        # aiohttp's own message quotes the request, with its credentials.
+        error: errors.ApiError = errors.BadRequest("the request is not valid HTTP")
+        if isinstance(exc, LineTooLong):
+            text = f"the request line or a header is longer than {exc.args[1]} bytes"
+            error = errors.ApiError(text, code=431, reason=errors.RequestEntityTooLarge.REASON)
+        return WholeResponse(error_response(error), keep_alive=False)
+
+
+class HttpServer:
+    """Component: serves from `start` to `stop`."""
+
+    name = "apiserver-http"
+
+    def __init__(
+        self,
+        config: HttpServerConfig,
+        handle: Handle,
+        authenticate: Authenticate,
+        on_death: OnDeath | None = None,
+    ) -> None:
+        self._config = config
+        self._authenticate = authenticate
+        self._handle = handle
+        self._on_death = on_death
+        self._budget = BodyBudget(config.body_bytes_max)
+        self._runner: web.ServerRunner | None = None
+        self._acceptors: list[Acceptor] = []
+        self._anonymous = AnonymousPeers()
+        self._tunnels = TaskSet("tunnels")
+        self._coalescer = WriteCoalescer()
+        self.port = 0
+        """Of the own address, once started."""
+
+    async def start(self) -> None:
+        """Raises OSError if an address is in use or a file cannot be read."""
+        config = self._config
+        server = web.Server(self._serve, handler_cancellation=True)
+        protocol = partial(
+            StatusProtocol,
+            server,
+            loop=asyncio.get_running_loop(),
+            access_log=None,  # type: ignore[arg-type]  # as aiohttp documents it
+            keepalive_timeout=KEEP_ALIVE,
+            max_line_size=REQUEST_LINE_MAX,
+            max_field_size=HEADER_MAX,
+            auto_decompress=False,
+        )
+        self._runner = web.ServerRunner(server, shutdown_timeout=config.drain_seconds)
+        await self._runner.setup()
+        context = server_context(config.tls) if config.tls else None
+        listeners = []
+        if config.listener_fd is not None:
+            shared = socket.socket(fileno=config.listener_fd)
+            shared.setblocking(False)
+            shared.listen(BACKLOG)
+            listeners.append(shared)
+        if config.address:
+            own = listen(config.address, config.port, BACKLOG)
+            self.port = own.getsockname()[1]
+            listeners.append(own)
+        for listener in listeners:
+            acceptor = Acceptor(
+                listener, context, protocol, self._anonymous, config.timeouts, self._on_death
+            )
+            self._acceptors.append(acceptor)
+            acceptor.start()
+
+    async def stop(self) -> None:
+        """Take no more connections, let requests finish, close the rest."""
+        for acceptor in self._acceptors:
+            await acceptor.close()
+        self._acceptors.clear()
+        # They end when their clients close them, which a drain does not wait for.
+        await self._tunnels.close()
+        if self._runner is not None:
+            await self._runner.cleanup()
+            self._runner = None
+
+    def disconnect(self, condition: Callable[[User], bool]) -> None:
+        """Abort the connections, streams included, whose certificate names such a user."""
+        server = self._runner.server if self._runner else None
+        for connection in server.connections if server else ():
+            transport = connection.transport
+            if transport and condition(identify(transport.get_extra_info("peercert"))):
+                transport.abort()
+
+    async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
+        self._anonymous.requested(request)
+        with BodyShare(self._budget) as share:
+            body = RequestBody(request, share, self._config.timeouts.body)
+            try:
+                user, refusal = await self._identify(request)
+                if user.name != ANONYMOUS:
+                    self._anonymous.authenticated(request)
+                response = await self._handle(_head(request, user, refusal), body)
+            except errors.ApiError as error:
+                response = error_response(error)
+        if response.tunnel is not None:
+            connection = await http_upgrade.accept(request, response.headers)
+            await self._tunnels.spawn(response.tunnel(connection), name=request.path)
+            return http_upgrade.Finished()
+        if response.stream is None:
+            return _whole(request, response)
+        if response.web_socket and "Upgrade" in request.headers:
+            served = await web_socket_body.serve(request, response)
+            if served is not None:
+                return served
+        return await _stream(request, response, self._coalescer)
+
+    async def _identify(self, request: web.BaseRequest) -> tuple[User, errors.ApiError | None]:
+        """The caller, and the answer if its credentials are not good."""
+        transport = request.transport
+        certificate = transport.get_extra_info("peercert") if transport else None
+        authorization = request.headers.get("Authorization", "")
+        try:
+            if not authorization and (protocols := _protocols(request)):
+                token, _ = web_socket_tokens.split(protocols)
+                authorization = f"Bearer {token}" if token else ""
+            return await self._authenticate(certificate, authorization), None
+        except errors.ApiError as error:
+            return ANONYMOUS_USER, error
+
+
+def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None) -> ApiRequest:
+    """The request without its body. Raises errors.BadRequest."""
+    path, raw_query = request.rel_url.raw_path, request.rel_url.raw_query_string
+    if path.count("/") > PARTS_MAX:
+        raise errors.BadRequest(f"the path has more than {PARTS_MAX} segments")
+    headers = {name.lower(): value for name, value in request.headers.items()}
+    if "upgrade" in headers:
+        headers |= _upgrade_headers(request)
+    impersonates = any(name.startswith(impersonation.HEADERS) for name in headers)
+    return ApiRequest(
+        method=request.method,
+        path=path,
+        query=_query(raw_query) if raw_query else {},
+        headers=headers,
+        user=user,
+        impersonated=impersonation.wanted_user(request.headers.items()) if impersonates else None,
+        raw_query=raw_query,
+        refusal=refusal,
+    )
+
+
+def _query(raw: str) -> dict[str, str]:
+    """The parameters; of one that is given several times, the first."""
+    try:
+        pairs = parse_qsl(raw, keep_blank_values=True, max_num_fields=PARTS_MAX)
+    except ValueError as error:
+        raise errors.BadRequest(f"more than {PARTS_MAX} query parameters") from error
+    return dict(reversed(pairs))
+
+
+def _protocols(request: web.BaseRequest) -> str:
+    """The subprotocols that a WebSocket's client offers."""
+    if request.headers.get("Upgrade", "").lower() != "websocket":
+        return ""
+    return ", ".join(request.headers.getall("Sec-WebSocket-Protocol", ()))
+
+
+def _upgrade_headers(request: web.BaseRequest) -> dict[str, str]:
+    """What the client says of an upgrade, without its token: that is for this server alone."""
+    passed = http_upgrade.passed(request.headers)
+    if protocols := _protocols(request):
+        _, passed["sec-websocket-protocol"] = web_socket_tokens.split(protocols)
+    return passed
+
+
+def _headers(response: ApiResponse) -> CIMultiDict[str]:
+    headers = CIMultiDict({"Content-Type": response.content_type, **response.headers})
+    for cookie in response.cookies:
+        headers.add("Set-Cookie", cookie)
+    return headers
+
+
+def _whole(request: web.BaseRequest, response: ApiResponse) -> web.StreamResponse:
+    if response.body and request.method != "HEAD" and request.version >= (1, 1):
+        return WholeResponse(response, keep_alive=request.keep_alive)
+    headers = _headers(response)
+    return web.Response(status=response.status, headers=headers, body=response.body)
+
+
+class WholeResponse(web.StreamResponse):
+    """A body that is there, written with its head.
+
+    What `web.Response` finds out about cookies, chunks and compression takes longer than parsing
+    the request.
+    """
+
+    def __init__(self, response: ApiResponse, *, keep_alive: bool) -> None:
+        super().__init__(status=response.status)
+        self._response = response
+        self._keeps_alive = keep_alive
+
+    @property
+    def keep_alive(self) -> bool:
+        return self._keeps_alive
+
+    async def prepare(self, request: web.BaseRequest) -> None:
+        headers = _headers(self._response)
+        headers["Content-Length"] = str(len(self._response.body))
+        headers["Date"] = rfc822_formatted_time()
+        if not self._keeps_alive:
+            headers["Connection"] = "close"
+        await request.writer.write_headers(f"HTTP/1.1 {self.status} {self.reason}", headers)
+        await request.writer.write_eof(self._response.body)
+
+    async def write_eof(self, data: bytes = b"") -> None:
+        return None
+
+
+async def _stream(
+    request: web.BaseRequest, response: ApiResponse, coalescer: WriteCoalescer
+) -> web.StreamResponse:
+    assert response.stream is not None
+    headers = _headers(response)
+    answer = web.StreamResponse(status=response.status, headers=headers)
+    if request.version >= (1, 1):
+        answer.enable_chunked_encoding()
+    else:
+        answer.force_close()
+    await answer.prepare(request)
+    if request.method == "HEAD" or request.transport is None:
+        return answer
+    # Clients wait for the head of the answer, which aiohttp would send with the first event.
+    request.writer.send_headers()
+    chunked = request.version >= (1, 1)
+    sink = StreamSink(request.transport, request.writer.drain, coalescer, chunked=chunked)
+    await response.stream(sink)
+    sink.flush()
+    if not sink.aborted:
+        await answer.write_eof()
+    return answer

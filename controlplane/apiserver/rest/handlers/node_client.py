@@ -1,0 +1,164 @@
+"""The API server's own HTTP client: kubelets, for logs and streams, and the servers
+behind `/proxy`.
+"""
+
+import asyncio
+import ssl
+from collections.abc import AsyncIterator, Mapping
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from dataclasses import dataclass
+
+import aiohttp
+from yarl import URL
+
+from podling.aiokit import http_upgrade
+from podling.aiokit.http_upgrade import Upgrade
+from podling.aiokit.tls import verifying_context
+from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
+from podling.controlplane.apiserver.rest.handlers.proxy_targets import Target
+
+CONNECT_SECONDS = 5.0
+ANSWER_SECONDS = 30.0
+"""How long a node agent may take to begin its answer; a log that is followed has no end."""
+
+
+@dataclass(frozen=True, slots=True)
+class KubeletClientFiles:
+    """Paths of PEM files."""
+
+    certificate: str
+    key: str
+    ca: str
+    """Signs the certificates of node agents."""
+
+
+def client_context(files: KubeletClientFiles) -> ssl.SSLContext:
+    """Raises OSError. Node agents are known by the address in their certificate."""
+    context = verifying_context(cafile=files.ca)
+    context.load_cert_chain(files.certificate, files.key)
+    return context
+
+
+class KubeletLogs:
+    """Component, `api_core.NodeClient`."""
+
+    name = "kubelet-client"
+
+    def __init__(self, files: KubeletClientFiles | None) -> None:
+        self._files = files
+        self._session: aiohttp.ClientSession | None = None
+        self._context: ssl.SSLContext | None = None
+
+    async def start(self) -> None:
+        self._context = client_context(self._files) if self._files else None
+        connector = aiohttp.TCPConnector(ssl=self._context or True, limit=0)
+        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS, sock_read=None)
+        self._session = aiohttp.ClientSession(
+            connector=connector,
+            timeout=timeout,
+            auto_decompress=False,
+            cookie_jar=aiohttp.DummyCookieJar(),
+            skip_auto_headers=("Accept", "Accept-Encoding", "Content-Type", "User-Agent"),
+        )
+
+    async def stop(self) -> None:
+        if self._session is not None:
+            await self._session.close()
+            self._session = None
+
+    def open(
+        self, address: NodeAddress, path: str, query: Mapping[str, str]
+    ) -> AbstractAsyncContextManager[LogStream]:
+        return self._open(address, path, query)
+
+    async def upgrade(
+        self, method: str, address: NodeAddress, target: str, headers: Mapping[str, str]
+    ) -> Upgrade:
+        return await http_upgrade.request(
+            method, self._url(address) + target, headers, self._context
+        )
+
+    async def forward_upgrade(
+        self, method: str, target: Target, path: str, headers: Mapping[str, str]
+    ) -> Upgrade:
+        context = self._context if target.is_node_agent else _unverified()
+        return await http_upgrade.request(
+            method, target.url + path, headers, context if target.scheme == "https" else None
+        )
+
+    @asynccontextmanager
+    async def forward(
+        self,
+        method: str,
+        target: Target,
+        path: str,
+        headers: Mapping[str, str],
+        body: AsyncIterator[bytes] | None,
+    ) -> AsyncIterator["_HttpAnswer"]:
+        if self._session is None:
+            raise OSError("the client of this server is not running")
+        try:
+            async with asyncio.timeout(ANSWER_SECONDS):
+                response = await self._session.request(
+                    method,
+                    URL(target.url + path, encoded=True),
+                    headers=headers,
+                    data=body,
+                    allow_redirects=False,
+                    # The certificates of servers in pods are not signed by a known authority.
+                    ssl=target.is_node_agent,
+                )
+        except aiohttp.ClientError as error:
+            raise OSError(str(error)) from error
+        async with response:
+            yield _HttpAnswer(response)
+
+    def _url(self, address: NodeAddress) -> str:
+        host = f"[{address.host}]" if ":" in address.host else address.host
+        return f"{'https' if self._files else 'http'}://{host}:{address.port}"
+
+    @asynccontextmanager
+    async def _open(
+        self, address: NodeAddress, path: str, query: Mapping[str, str]
+    ) -> AsyncIterator[LogStream]:
+        if self._session is None:
+            raise OSError("the client of node agents is not running")
+        try:
+            async with asyncio.timeout(ANSWER_SECONDS):
+                # A node could send us, with our certificate, to any path of the API.
+                response = await self._session.get(
+                    self._url(address) + path, params=dict(query), allow_redirects=False
+                )
+        except TimeoutError:
+            text = f"{address.host}:{address.port} did not answer within {ANSWER_SECONDS:g} s"
+            raise OSError(text) from None
+        except aiohttp.ClientError as error:
+            raise OSError(str(error)) from error
+        async with response:
+            yield _HttpAnswer(response)
+
+
+def _unverified() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+class _HttpAnswer:
+    """Implements `logs.LogStream` and `proxy.ProxiedAnswer`."""
+
+    def __init__(self, response: aiohttp.ClientResponse) -> None:
+        self.status = response.status
+        self.headers: Mapping[str, str] = {
+            name.lower(): ", ".join(response.headers.getall(name)) for name in response.headers
+        }
+        self.cookies = tuple(response.headers.getall("Set-Cookie", ()))
+        self._response = response
+
+    async def pieces(self) -> AsyncIterator[bytes]:
+        try:
+            async for piece in self._response.content.iter_any():
+                yield piece
+        except aiohttp.ClientError as error:
+            raise OSError(str(error)) from error

@@ -1,0 +1,214 @@
+"""The node's own HTTPS server: logs, exec and port-forward for the API server.
+
+    GET /containerLogs/NAMESPACE/POD/CONTAINER?follow=&tailLines=&sinceSeconds=&timestamps=&…
+    /exec, /attach, /portForward, /run    into a pod (see `streaming.stream_handlers`)
+    GET /pods       the pods on this node, as a PodList
+    GET /runningpods/    those that the runtime has, with their running containers
+    GET /stats/summary    what the node and its pods use
+    GET /metrics    what this process counts, for Prometheus
+    GET /metrics/resource    what the node and its pods use, for Prometheus
+    GET /metrics/cadvisor    the same in detail, under cAdvisor's names
+    GET /healthz    ok
+
+Who asks has a client certificate of the group `system:masters`, as the API server has, or a token
+that opens some of the paths (`token_access`). Any certificate of the cluster's authority opens
+/healthz.
+"""
+
+import ssl
+from collections.abc import Callable, Set
+from contextlib import aclosing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import orjson
+from aiohttp import web
+from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
+
+from podling.aiokit.web_server import WebServer
+from podling.kube.objects.meta import Object
+from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
+from podling.node.kubelet.planning.runtime_status import PodRuntime
+from podling.node.kubelet.server.stream_handlers import StreamHandlers
+from podling.node.kubelet.server.token_access import TokenAccess
+from podling.node.kubelet.stats.stats_provider import StatsProvider
+
+GROUP = "system:masters"
+REQUEST_LINE_MAX = 256 << 10
+"""Bytes; the whole command of an exec is in the query."""
+REFUSALS = {
+    401: "Unauthorized",
+    403: f"Forbidden: this takes a certificate of group {GROUP}, or a token that may get that part",
+    503: "the API server does not say whose token this is",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class NodeApiConfig:
+    """Where the certificates are."""
+
+    certificate: Path
+    key: Path
+    client_authority: Path
+    """Certificates of this authority may come in."""
+    port: int
+    """0: any free port."""
+    revoked_groups: Set[str] = frozenset()
+    """Client certificates with one of these groups are refused; the set may grow."""
+
+
+class NodeApi:
+    """A component, except that `start` takes its address."""
+
+    def __init__(
+        self,
+        config: NodeApiConfig,
+        logs: ContainerLogs,
+        streams: StreamHandlers,
+        pods: Callable[[], list[Object]],
+        stats: StatsProvider,
+        tokens: TokenAccess,
+        metrics: CollectorRegistry | None = None,
+    ) -> None:
+        """`metrics` is what the process counts; the number of pods is added to it."""
+        self._config = config
+        self._logs = logs
+        self._streams = streams
+        self._pods = pods
+        self._stats = stats
+        self._tokens = tokens
+        self._registry = metrics or CollectorRegistry()
+        desired = Gauge(
+            "kubelet_desired_pods", "Pods bound to this node.", ("static",), registry=self._registry
+        )
+        desired.labels("").set_function(lambda: len(pods()))
+        self._server = WebServer(self._runner())
+        self.port = config.port
+        """The port it listens on, once started."""
+
+    async def start(self, address: str) -> None:
+        """Listen on `address`; OSError if that is not possible."""
+        self.port = await self._server.start(address, self._config.port, self._tls())
+
+    async def stop(self) -> None:
+        await self._server.stop()
+
+    def _runner(self) -> web.AppRunner:
+        app = web.Application(middlewares=[self._authorize])
+        app.router.add_get("/healthz", _healthz)
+        app.router.add_get("/pods", self._list_pods)
+        app.router.add_get("/runningpods{slash:/?}", self._running_pods)
+        app.router.add_get("/stats/summary", self._stats_summary)
+        app.router.add_get("/metrics", self._metrics)
+        app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
+        app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
+        self._streams.add_to(app.router)
+        return web.AppRunner(
+            app,
+            access_log=None,
+            handler_cancellation=True,
+            shutdown_timeout=1.0,
+            max_line_size=REQUEST_LINE_MAX,
+        )
+
+    def _tls(self) -> ssl.SSLContext:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.minimum_version = ssl.TLSVersion.TLSv1_2
+        context.load_cert_chain(self._config.certificate, self._config.key)
+        context.load_verify_locations(self._config.client_authority)
+        context.verify_mode = ssl.CERT_OPTIONAL
+        return context
+
+    @web.middleware
+    async def _authorize(self, request: web.Request, handler: Any) -> web.StreamResponse:
+        status = await self._check(request)
+        if status != 200:
+            return web.Response(status=status, text=REFUSALS[status])
+        self._server.anonymous.authenticated(request)
+        response: web.StreamResponse = await handler(request)
+        return response
+
+    async def _check(self, request: web.Request) -> int:
+        """The status that the request deserves."""
+        groups = _groups(request)
+        if groups and not groups.isdisjoint(self._config.revoked_groups):
+            return 401
+        if groups is not None and (GROUP in groups or request.path == "/healthz"):
+            return 200
+        scheme, _, token = request.headers.get("Authorization", "").partition(" ")
+        if request.method == "GET" and scheme.lower() == "bearer" and token.strip():
+            return await self._tokens.check(token.strip(), request.path)
+        return 401 if groups is None else 403
+
+    async def _list_pods(self, request: web.Request) -> web.Response:
+        return _pod_list(self._pods())
+
+    async def _running_pods(self, request: web.Request) -> web.Response:
+        return _pod_list([_as_pod(each) for each in self._stats.running_pods()])
+
+    async def _stats_summary(self, request: web.Request) -> web.Response:
+        try:
+            body = await self._stats.summary()
+        except RuntimeCallError as error:
+            return web.Response(status=500, text=f"cannot get statistics: {error}")
+        return web.Response(body=orjson.dumps(body), content_type="application/json")
+
+    async def _metrics(self, request: web.Request) -> web.Response:
+        body = generate_latest(self._registry) + (await self._stats.kubelet_metrics()).encode()
+        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+
+    async def _usage_metrics(self, request: web.Request) -> web.Response:
+        detailed = request.match_info["kind"] == "cadvisor"
+        render = self._stats.cadvisor_metrics if detailed else self._stats.resource_metrics
+        try:
+            body = (await render()).encode()
+        except RuntimeCallError as error:
+            return web.Response(status=500, text=f"cannot get statistics: {error}")
+        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+
+    async def _container_logs(self, request: web.Request) -> web.StreamResponse:
+        names = request.match_info
+        try:
+            options = self._logs.options(request.query)
+            log = self._logs.find(
+                names["namespace"], names["pod"], names["container"], previous=options.previous
+            )
+        except LogRequestError as error:
+            return web.Response(status=error.status, text=str(error))
+        response = web.StreamResponse(headers={"Content-Type": "text/plain"})
+        response.enable_chunked_encoding()
+        await response.prepare(request)
+        async with aclosing(self._logs.read(log, options)) as pieces:
+            async for piece in pieces:
+                await response.write(piece)
+        await response.write_eof()
+        return response
+
+
+def _pod_list(pods: list[Object]) -> web.Response:
+    body = {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": pods}
+    return web.Response(body=orjson.dumps(body), content_type="application/json")
+
+
+def _as_pod(runtime: PodRuntime) -> Object:
+    containers = [{"name": each.name, "image": each.image} for each in runtime.running]
+    return {
+        "metadata": {"name": runtime.name, "namespace": runtime.namespace, "uid": runtime.uid},
+        "spec": {"containers": containers},
+    }
+
+
+async def _healthz(request: web.Request) -> web.Response:
+    return web.Response(text="ok")
+
+
+def _groups(request: web.Request) -> set[str] | None:
+    """The groups (organizations) of the client's certificate; None if it has shown none."""
+    transport = request.transport
+    certificate = transport.get_extra_info("peercert") if transport is not None else None
+    if not certificate:
+        return None
+    subject = certificate.get("subject", ())
+    return {value for part in subject for key, value in part if key == "organizationName"}

@@ -1,0 +1,223 @@
+"""A backup is one tar.gz, which holds all secrets of the cluster:
+
+    version        the number of this format; the first backups of format 1 lack it
+    snapshot       the store at one revision, as `etcdctl snapshot save` writes it
+    cluster.yaml   settings and address ranges, which the stored objects refer to
+    images.yaml    names that are mapped to commands, if there are any
+    backups.json   the machine's schedule of backups, if it has one
+    pki/           the certificate authority, and the key of service accounts' tokens
+
+What is in volumes is not part of it, nor are pulled images.
+"""
+
+import asyncio
+import contextlib
+import dataclasses
+import gzip
+import os
+import shutil
+import tarfile
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator, Set
+from pathlib import Path
+from urllib.parse import quote
+
+import grpc.aio
+
+from podling.admin.backups import inheritance, schedule, snapshot_download
+from podling.admin.backups.schedule import Schedule
+from podling.admin.machines.administration import check_administers
+from podling.aiokit import ids
+from podling.cluster import cluster_file, cluster_spec
+from podling.cluster.cluster_file import Cluster, store_of
+from podling.cluster.cluster_network import ClusterNetwork
+from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import replacing, write_private
+from podling.cluster.waiting import reported
+from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
+from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
+from podling.controlplane.store.offline import replay
+from podling.controlplane.store.offline import restore as store_restore
+from podling.controlplane.store.offline.errors import OfflineError
+from podling.controlplane.wal.disk import OsDisk
+from podling.controlplane.wal.errors import DataDirectoryError
+from podling.launcher import outdated
+from podling.launcher.forking import process_lock
+
+FORMAT = 1
+VERSION = "version"
+SNAPSHOT = "snapshot"
+SETTINGS = "cluster.yaml"
+KEYS = ("pki/ca.crt", "pki/ca.key", "pki/sa.key")
+OPTIONAL = ("images.yaml",)
+SCHEDULE = "backups.json"
+MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, *KEYS, *OPTIONAL)
+SNAPSHOT_SECONDS = 20.0
+REVISION_BUMP = 1_000_000_000
+"""So that no client has seen a later resourceVersion (etcd, "Disaster recovery")."""
+
+
+class BackupError(LauncherError):
+    """The text says what to do."""
+
+
+def save(
+    layout: Layout, path: Path, say: Callable[[str], None], planned: Schedule | None = None
+) -> None:
+    """Write a backup, whole or not at all; `planned`: the schedule that it is one of.
+
+    Raises LauncherError.
+    """
+    cluster = cluster_file.load(layout.cluster_file)
+    check_administers(layout, cluster)
+    if cluster.etcd_servers:
+        raise BackupError(f"the cluster is in an etcd: back up that, and {layout.pki}")
+    old = outdated.find(layout, cluster).restart
+    if any(each.name in old and store_of(each.name) not in old for each in cluster.replicas):
+        raise BackupError(
+            "the cluster still runs an older version of Podling, which cannot make backups: "
+            "restart it with `podling up`, or stop it with `podling down`, and try again"
+        )
+    with _scratch(layout) as scratch:
+        with reported(lambda: "a snapshot of the store, which needs a quorum", say):
+            _snapshot(layout, cluster, scratch / SNAPSHOT)
+        with (
+            reported(lambda: f"{path} to be written", say),
+            replacing(path, durable=True) as file,
+            tarfile.open(None, "w:gz", file, compresslevel=3) as archive,
+        ):
+            write_private(scratch / VERSION, f"{FORMAT}\n")
+            archive.add(scratch / VERSION, VERSION)
+            archive.add(scratch / SNAPSHOT, SNAPSHOT)
+            for name in (SETTINGS, *KEYS, *OPTIONAL):
+                if name not in OPTIONAL or (layout.root / name).exists():
+                    archive.add((layout.root / name).resolve(), name)
+            if planned is not None:  # The first one is made before its schedule is saved.
+                schedule.save(Layout(scratch), planned)
+                archive.add(scratch / SCHEDULE, SCHEDULE)
+            elif layout.backup_schedule.exists():
+                archive.add(layout.backup_schedule, SCHEDULE)
+
+
+def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
+    """From a store that has a quorum, or else from the files of stores that are all stopped."""
+    running = [r for r in cluster.replicas if process_lock.holder(layout.lock(store_of(r.name)))]
+    try:
+        if not running:
+            replay.save(OsDisk(), (layout.data(each.name) for each in cluster.replicas), path)
+            return
+        for replica in running:
+            with layout.reach(replica.etcd_socket) as socket:
+                endpoint = snapshot_download.Endpoint(f"unix:{quote(socket)}", secure=False)
+                if asyncio.run(_has_quorum(endpoint.address)):
+                    snapshot_download.save(OsDisk(), endpoint, path, SNAPSHOT_SECONDS)
+                    return
+    except (OfflineError, DataDirectoryError) as error:
+        raise BackupError(f"cannot read the store: {error}") from None
+    raise BackupError(
+        "there is no quorum, so this machine's data may be out of date; to save them all the "
+        "same, run `podling down` first"
+    )
+
+
+async def _has_quorum(address: str) -> bool:
+    """By a linearizable read, after which the member has all that was acknowledged."""
+    async with grpc.aio.insecure_channel(address) as channel:
+        try:
+            await KVStub(channel).Range(RangeRequest(key=b"/"), timeout=SNAPSHOT_SECONDS)
+        except grpc.aio.AioRpcError:
+            return False
+    return True
+
+
+def restore(
+    layout: Layout, path: Path, spec: ClusterSpec, given: Set[str], *, new_keys: bool
+) -> Schedule | None:
+    """Make a new cluster with a backup's objects, keys and settings, and what `spec` was `given`.
+
+    It has a new cluster id, so that no member of the old one can be taken for one of its own.
+    With `new_keys` keys and static tokens are left out, and `up` generates other keys. Returns the
+    former schedule, which does not go on by itself: its folder may be gone. Raises LauncherError.
+    """
+    if layout.cluster_file.exists() or layout.has_data():
+        raise BackupError(
+            f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
+            "with: podling down --purge --keep-volumes"
+        )
+    if spec.etcd_servers:
+        raise BackupError("a backup cannot be restored into an etcd: leave out --etcd-servers")
+    with _scratch(layout) as scratch:
+        _extract(path, scratch)
+        former = cluster_file.load(scratch / SETTINGS)
+        spec, rng = inheritance.shape(spec, former, given), ids.system_rng()
+        with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
+            cluster, listener = cluster_spec.design(spec, rng, network, former)
+        listener.close()
+        if new_keys:
+            former = dataclasses.replace(former, static_tokens="")
+        cluster = inheritance.settings(cluster, former, given)
+        cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
+        for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
+            if (scratch / name).exists():
+                write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
+        planned = None
+        with contextlib.suppress(TypeError, ValueError):
+            planned = schedule.load(Layout(scratch))
+    cluster_spec.create(layout, cluster, spec)
+    return planned
+
+
+def _extract(path: Path, folder: Path) -> None:
+    """Only the names that a backup has, and only their content."""
+    (folder / "pki").mkdir()
+    try:
+        with gzip.open(path) as stream, tarfile.open(None, "r|", stream) as archive:
+            for member in archive:
+                wanted = member.isfile() and member.name in MEMBERS
+                if wanted and (content := archive.extractfile(member)):
+                    with (folder / member.name).open("wb") as file:
+                        shutil.copyfileobj(content, file)
+            stream.seek(0, os.SEEK_END)  # the checksum is there
+    except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError) as error:
+        raise BackupError(f"{path} is damaged, or not from `podling backup`: {error}") from None
+    version = (folder / VERSION).read_bytes().strip() if (folder / VERSION).exists() else b"1"
+    if not version.isdigit() or int(version) > FORMAT:
+        raise BackupError(
+            f"{path} has format {version[:20].decode(errors='replace')}, and this version of "
+            f"Podling reads formats up to {FORMAT}: restore it with the version that made it"
+        )
+    if missing := [name for name in (SNAPSHOT, SETTINGS, *KEYS) if not (folder / name).exists()]:
+        raise BackupError(f"{path} is not from `podling backup`: it has no {missing[0]}")
+
+
+def _restore_stores(layout: Layout, cluster: Cluster, snapshot: Path) -> Cluster:
+    """Returns the cluster with the ids that its members got."""
+    urls = {replica.name: [replica.peer_url] for replica in cluster.replicas}
+    replicas = []
+    for replica in cluster.replicas:
+        request = store_restore.RestoreRequest(
+            snapshot,
+            layout.data(replica.name),
+            replica.name,
+            cluster=urls,
+            token=str(cluster.cluster_id),
+            peer_urls=urls[replica.name],
+            bump_revision=REVISION_BUMP,
+            mark_compacted=True,
+        )
+        try:
+            identity = store_restore.restore(OsDisk(), request).identity
+        except OfflineError as error:
+            raise BackupError(f"the backup cannot be restored: {error}") from None
+        replicas.append(dataclasses.replace(replica, member_id=identity.member_id))
+    return dataclasses.replace(cluster, cluster_id=identity.cluster_id, replicas=tuple(replicas))
+
+
+@contextlib.contextmanager
+def _scratch(layout: Layout) -> Iterator[Path]:
+    """In the cluster's folder, which pods do not see."""
+    with tempfile.TemporaryDirectory(dir=layout.root / "run") as folder:
+        yield Path(folder)

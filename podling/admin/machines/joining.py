@@ -1,0 +1,214 @@
+"""`podling join`: check that this machine can be part of a cluster, then be admitted to it.
+
+Nothing is changed, here or there, before every check has passed. A join that was interrupted can
+be repeated with the same token.
+"""
+
+import contextlib
+import socket
+import ssl
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from http import HTTPStatus
+from typing import Any
+
+import msgspec
+
+from podling import __version__
+from podling.admin.machines import tokens, tunnel_probe
+from podling.admin.machines.tokens import Token
+from podling.aiokit import ids
+from podling.aiokit.clock import WallClock
+from podling.cluster import addresses, certificates, cluster_file, credentials, membership, roster
+from podling.cluster.addresses import AGENT_PORT
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.cluster_network import ClusterNetwork
+from podling.cluster.layout import Layout
+from podling.cluster.machine_messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
+from podling.cluster.private_files import write_private
+from podling.cluster.roster import Machine, MachineError
+from podling.cluster.waiting import Deadline
+
+PROBE_SECONDS = 8.0
+REQUEST_SECONDS = 30.0
+RETRY_SECONDS = 0.5
+ECHO_BYTES = 32 * 1024
+"""Several packets of any MTU."""
+
+
+@dataclass(frozen=True, slots=True)
+class JoinSpec:
+    """What the command line says."""
+
+    server: str
+    """Address or host name of a machine that has a replica."""
+    token: Token
+    name: str
+    role: str
+    advertise: str = ""
+    """Empty: the address from which this machine reaches `server`."""
+
+
+class _RegistrarContext(ssl.SSLContext):
+    """Accepts only a replica's agent: a node that got a token could make itself a replica."""
+
+    def wrap_socket(self, sock: socket.socket, *_: Any, **__: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(sock, server_hostname=credentials.REGISTRAR)
+
+
+def join(
+    layout: Layout, spec: JoinSpec, clock: WallClock, deadline: Deadline, say: Callable[[str], None]
+) -> None:
+    """Write the files with which `up` starts this machine. Raises LauncherError."""
+    _check_unused(layout, spec.token)
+    server, source = _route(spec.server)
+    say(f"contacting {server}")
+    hello = _hello(server, spec.token, clock)
+    uid = certificates.key_id(certificates.signing_request(layout.key(cluster_file.AGENT)))
+    machine = Machine(spec.name, spec.advertise or source, uid, spec.role)
+    membership.validate(machine)
+    request = JoinRequest(str(spec.token), machine, __version__)
+
+    say("checking token, ports, MTU and addresses")
+    probe = ApiProbe(ssl.create_default_context(cadata=hello.authority), machine.address)
+    registrar = ApiProbe(_RegistrarContext(ssl.PROTOCOL_TLS_CLIENT), machine.address)
+    registrar.tls.load_verify_locations(cadata=hello.authority)
+    with membership.listening(machine, store=hello.has_store), contextlib.ExitStack() as stack:
+        if hello.has_tunnel and machine.has_node:
+            stack.enter_context(tunnel_probe.answering(machine.address))
+        _check_mtu(probe, server)
+        offer = _request(registrar, server, "/v1/preflight", request, deadline)
+    settings = cluster_file.parse(offer.cluster, f"cluster.yaml of {server}", ignore_unknown=True)
+    cluster = membership.on_machine(settings, machine, joined=True)
+    membership.check_shared_volumes(cluster)
+    addresses.listen(cluster).close()
+    with contextlib.closing(ClusterNetwork(layout, ids.system_rng(), say)) as network:
+        network.prove(cluster.network)
+    for other in offer.roster.without(machine).machines:
+        if other.name in offer.running:
+            _check_path(probe, cluster, other)
+        else:
+            say(
+                f"warning: {other.name} is down or still starting, so the way to it was not checked"
+            )
+
+    say(f"joining as {machine.name} at {machine.address}")
+    signing_requests = {
+        name: certificates.signing_request(layout.key(name))
+        for name in credentials.machine_identities(machine)
+    }
+    request = replace(request, signing_requests=signing_requests)
+    offer = _request(registrar, server, "/v1/join", request, deadline)
+    for name, text in {**offer.files, "ca.crt": hello.authority}.items():
+        write_private(layout.pki / name, text, durable=True)
+    roster.save(offer.roster, layout)
+    admitted = offer.roster.named(machine.name)
+    cluster_file.save(membership.on_machine(cluster, admitted, joined=True), layout.cluster_file)
+
+
+def _check_unused(layout: Layout, token: Token) -> None:
+    if not layout.cluster_file.exists() and not layout.has_data():
+        return
+    authority = layout.certificate("ca")
+    if authority.exists() and tokens.pin(authority.read_bytes()) == token.pin:
+        raise MachineError("this machine has joined that cluster before; start it with: podling up")
+    raise MachineError(
+        f"{layout.root} has the data of another cluster: use another --dir, or remove that "
+        "cluster with: podling down --purge"
+    )
+
+
+def _route(host: str) -> tuple[str, str]:
+    """The host's address, and ours on the way to it."""
+    try:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.connect((host, AGENT_PORT))
+            return probe.getpeername()[0], probe.getsockname()[0]
+    except OSError as error:
+        raise MachineError(
+            f"cannot reach {host} ({error.strerror}): check the address and this machine's routes"
+        ) from None
+
+
+def _hello(server: str, token: Token, clock: WallClock) -> Hello:
+    """Fetch the cluster's authority, and trust it if the token pins it."""
+    unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
+    try:
+        answer = ApiProbe(unverified).get(server, AGENT_PORT, "/v1/hello", PROBE_SECONDS)
+        hello = msgspec.json.decode(answer, type=Hello)
+    except (ProbeError, msgspec.DecodeError) as error:
+        if isinstance(error.__cause__, TimeoutError) and _is_open(server, AGENT_PORT):
+            raise _mtu_error(server) from None
+        raise MachineError(
+            f"{error}; check that `podling up --advertise` ran there and that TCP port "
+            f"{AGENT_PORT} is open"
+        ) from None
+    if tokens.pin(hello.authority.encode()) != token.pin:
+        raise MachineError(f"the token is not for the cluster at {server}; {tokens.REMEDY}")
+    if abs(ahead := clock() - hello.time) > CLOCK_SKEW_MAX:
+        raise MachineError(
+            f"this machine's clock is {abs(ahead):.0f} s {'ahead of' if ahead > 0 else 'behind'} "
+            f"that of {server}: set both, for example with: timedatectl set-ntp true"
+        )
+    return hello
+
+
+def _check_path(probe: ApiProbe, cluster: Cluster, other: Machine) -> None:
+    """From here to a machine of the cluster."""
+    ports = other.ports(store=bool(cluster.stores))
+    if closed := [str(port) for port in ports if not _is_open(other.address, port)]:
+        raise MachineError(
+            f"cannot connect to TCP port {', '.join(closed)} of {other.name} ({other.address}): "
+            "open it in the firewall"
+        )
+    _check_mtu(probe, other.address)
+
+
+def _check_mtu(probe: ApiProbe, address: str) -> None:
+    try:
+        probe.send("POST", address, AGENT_PORT, "/v1/echo", bytes(ECHO_BYTES), PROBE_SECONDS)
+    except ProbeError as error:
+        timed_out = isinstance(error.__cause__, TimeoutError)
+        raise _mtu_error(address) if timed_out else MachineError(str(error)) from None
+
+
+def _mtu_error(address: str) -> MachineError:
+    return MachineError(
+        f"small packets reach {address}, large ones are lost: lower the MTU of both machines to "
+        "that of the network between them (ip link set DEVICE mtu N)"
+    )
+
+
+def _is_open(address: str, port: int) -> bool:
+    try:
+        socket.create_connection((address, port), PROBE_SECONDS / 2).close()
+    except OSError:
+        return False
+    return True
+
+
+def _request(
+    probe: ApiProbe, server: str, path: str, request: JoinRequest, deadline: Deadline
+) -> Offer:
+    """Repeated while the cluster says that it is busy."""
+    body, waiting_for = msgspec.json.encode(request), f"{server} to answer"
+
+    def attempt() -> bytes | None:
+        nonlocal waiting_for
+        try:
+            return probe.send("POST", server, AGENT_PORT, path, body, REQUEST_SECONDS)
+        except ProbeError as error:
+            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                raise MachineError(
+                    f"{server} is only a node, and was not sent the token: "
+                    "name a machine with a replica"
+                ) from None
+            if error.status != HTTPStatus.SERVICE_UNAVAILABLE:
+                raise MachineError(error.message) from None
+            waiting_for = error.message
+            return None
+
+    answer = deadline.wait_for(attempt, lambda: waiting_for, RETRY_SECONDS)
+    return msgspec.json.decode(answer, type=Offer)

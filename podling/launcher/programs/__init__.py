@@ -1,1 +1,0 @@
-"""What the processes of a cluster consist of: a replica, a node."""

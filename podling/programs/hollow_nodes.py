@@ -1,0 +1,69 @@
+"""The process of all hollow nodes of a cluster."""
+
+import asyncio
+import logging
+import os
+
+from prometheus_client import CollectorRegistry
+
+from podling.aiokit import components, ids
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Shutdown
+from podling.aiokit.tasks import TaskSet
+from podling.cluster import tls
+from podling.cluster.cluster_file import HOLLOW_LABEL, Cluster
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransportConfig
+from podling.kube.client.transport import Transport
+from podling.kube.kinds import Kind
+from podling.kube.objects.meta import Object
+from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
+
+log = logging.getLogger(__name__)
+
+TRANSPORT = HttpTransportConfig(max_requests=64, probe_timeout=10.0)
+"""Its own load makes an API server slow to answer, which is no reason to leave it."""
+
+
+class _EventsLast(Client):
+    """Creates one Event at a time, so that they do not hold up the status of pods, or leases."""
+
+    def __init__(self, transport: Transport, *, user_agent: str) -> None:
+        super().__init__(transport, user_agent=user_agent)
+        self._creating_event = asyncio.Lock()
+
+    async def create(self, kind: Kind, obj: Object, namespace: str = "") -> Object:
+        if kind != kinds.EVENT:
+            return await super().create(kind, obj, namespace)
+        async with self._creating_event:
+            return await super().create(kind, obj, namespace)
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run until SIGTERM. The containers are lost then, as when a node reboots."""
+    return components.run_process(_serve(layout, cluster, name))
+
+
+async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
+    stop = Shutdown()
+    # Upstream's leases, whatever the timings: a burst of pods can delay renewals by seconds.
+    config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL)
+    transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
+    client = _EventsLast(transport, user_agent=f"kubelet/{name}")
+    nodes = HollowNodes(config, client, system_wall_clock, ids.system_rng(), stop.fail)
+
+    async def report_ready() -> None:
+        await nodes.ready.wait()
+        log.info("%d hollow nodes are ready", cluster.hollow_nodes)
+        write_private(layout.ready(name), str(os.getpid()))
+
+    try:
+        async with TaskSet(name, stop.fail) as tasks:
+            tasks.spawn(report_ready(), name="report-ready")
+            return await components.run([nodes, ScheduledCollector(CollectorRegistry())], stop)
+    finally:
+        await transport.close()

@@ -1,0 +1,110 @@
+"""The network side of a node's agent: pod network, service proxy, DNS, other machines."""
+
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from podling.aiokit.components import Component
+from podling.aiokit.tasks import OnDeath
+from podling.cluster import cluster_network
+from podling.cluster.cluster_file import Cluster, NodeEntry
+from podling.cluster.layout import Layout
+from podling.cluster.roster import Machine
+from podling.cluster.roster_watch import RosterWatch
+from podling.kube.control.event_recorder import EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.launcher.forking import fork_client
+from podling.launcher.forking.shared_listeners import SharedListeners
+from podling.node.listen_records import ListenRecords
+from podling.node.network.firewall import VXLAN_PORT
+from podling.node.network.peers.links import Links, NodeCredentials
+from podling.node.network.peers.peer_network import Backend, PeerNetwork
+from podling.node.network.peers.routes import Routes
+from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from podling.node.network.route_keeper import RouteKeeper
+from podling.node.network.virtual_addresses import LocalRoutes
+from podling.node.runtime.shim.sockets import pod_addresses
+from podling.proxy.dns.dns_server import DnsConfig, DnsServer
+from podling.proxy.dns.upstream import MachineUpstream
+from podling.proxy.services.announcer import Announcer
+from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.services.service_proxy import ServiceProxy
+
+
+def internal_address(cluster: Cluster, node: NodeEntry) -> str:
+    """An address of the node that other machines cannot reach: for DNS."""
+    return str(IPv4Network(cluster.network)[0xFE01]) if cluster.machine else node.address
+
+
+def machine_address(cluster: Cluster) -> str:
+    """The address of `host.podling.internal`."""
+    return str(pod_addresses.machine_address(IPv4Network(cluster.network)[0]))
+
+
+class NodeNetwork:
+    """`pods` is for the runtime."""
+
+    def __init__(
+        self, layout: Layout, cluster: Cluster, node: NodeEntry, machines: RosterWatch
+    ) -> None:
+        self._machines = machines
+        self._layout = layout
+        self._cluster = cluster
+        self._node = node
+        self._router = cluster_network.router(layout, cluster.network)
+        address = "" if cluster.machine else node.address
+        self.pods = (
+            LoopbackNetwork(node_address=address)
+            if self._router is None
+            else BridgeNetwork(self._router, node_address=address)
+        )
+
+    def components(
+        self, informers: InformerFactory, events: EventRecorder, on_death: OnDeath
+    ) -> Iterator[Component]:
+        """In the order in which they are started."""
+        cluster, node = self._cluster, self._node
+        sockets = SharedListeners(self._layout.socket(fork_client.NAME), self.pods.source_socket)
+        backend = self._backend(informers) if cluster.machine else None
+        if isinstance(backend, Links):
+            sockets.ports = backend.moved_ports
+        if isinstance(self.pods, BridgeNetwork):
+            yield RouteKeeper(self.pods)
+        dns = DnsConfig(internal_address(cluster, node), node.dns_port)
+        proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
+        yield ServiceProxy(proxy_node, informers, sockets, events, on_death)
+        yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
+        if cluster.load_balancer_pool:
+            pool = IPv4Network(cluster.load_balancer_pool)
+            yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)
+        if backend is not None:
+            pods = IPv4Network(cluster.pod_network)
+            yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _proxy_node(self) -> ProxyNode:
+        cluster, node = self._cluster, self._node
+        if cluster.machine is None:
+            networks = [IPv4Network(cluster.service_network), IPv4Network(cluster.pod_network)]
+            if self._router is not None:
+                networks.append(IPv4Network(self._router.host_address))
+            return ProxyNode(node.name, node.address, reserved_networks=tuple(networks))
+        machine = Machine(cluster.machine.name, node.address, cluster.machine.uid)
+        return ProxyNode(
+            node.name,
+            node.address,
+            own_machine=True,
+            reserved_ports=(*machine.ports(store=True), VXLAN_PORT),
+            reserved_networks=(IPv4Network(cluster.network),),
+        )
+
+    def _backend(self, informers: InformerFactory) -> Backend:
+        if self._router is not None:
+            return Routes(self._router)
+        layout, name = self._layout, self._node.name
+        files = NodeCredentials(
+            layout.certificate(name),
+            layout.key(name),
+            layout.certificate("ca"),
+            self._machines.revoked_groups,
+        )
+        return Links(files, informers, ListenRecords(layout.shim_state(name)))

@@ -1,0 +1,29 @@
+"""The shim of one node, which owns the processes of its pods and outlives the agent."""
+
+import os
+import sys
+from pathlib import Path
+
+from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
+from podling.cluster.layout import Layout
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
+from podling.node.runtime.shim.main import ShimConfig, run_shim
+from podling.node.runtime.shim.process_files import migrate_launcher_state
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run the shim called `name` until shutdown."""
+    node = cluster.node(name.removesuffix(SHIM_SUFFIX))
+    config = ShimConfig(
+        state_dir=layout.shim_state(node.name),
+        socket_path=layout.socket(name),
+        node_files=node_files(layout.root),
+    )
+    migrate_launcher_state(config.state_dir)
+    return run_shim(config)
+
+
+def node_files(hidden: Path) -> NodeFiles:
+    """Pods do not see `hidden`, but they see this Python, even if it is there or in /tmp."""
+    paths = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix, *sys.path)}
+    return NodeFiles(os.path.realpath(hidden), tuple(sorted(filter(os.path.exists, paths))))

@@ -1,0 +1,151 @@
+"""The process of one replica's store: Raft, the log, the keys, and nothing else.
+
+It is apart from the API server so that consensus does not wait for whatever clients ask there.
+"""
+
+from pathlib import Path
+
+from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
+
+from podling.admin.backups.schedule import ScheduledBackups
+from podling.aiokit import components, ids, scheduling
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Component, Shutdown
+from podling.aiokit.loop_lag import LoopLag
+from podling.cluster import roster
+from podling.cluster.certificates import Authority, Subject
+from podling.cluster.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.timings import PROFILES
+from podling.controlplane.replica.config import ReplicaConfig
+from podling.controlplane.replica.errors import ReplicaError
+from podling.controlplane.replica.members.membership import Member
+from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig
+from podling.controlplane.replica.peers.peer_security import PeerTls
+from podling.controlplane.replica.transport import TransportError
+from podling.controlplane.store.etcd.grpc_listener import ListenerConfig
+from podling.controlplane.store.etcd.publication import Publication
+from podling.controlplane.store.metrics import StoreMetrics
+from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
+from podling.controlplane.wal.disk import OsDisk
+from podling.controlplane.wal.errors import DataDirectoryError
+from podling.programs.adapters.embedded_storage import EmbeddedStorage
+from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
+
+PEER_BACKDATE = 365 * 24 * 3600
+METRICS_NAMESPACE = "podling_store"
+"""Of what every process has: the API server hands out the store's metrics with its own."""
+
+
+class LostData(LauncherError):
+    """A replica's data directory was removed."""
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run the store called `name` until shutdown. Raises LostData."""
+    replica = cluster.replica(name.removesuffix(STORE_SUFFIX))
+    if cluster.established:
+        _check_log(layout.data(replica.name), cluster)
+    return components.run_process(_serve(layout, cluster, replica))
+
+
+def _check_log(data: Path, cluster: Cluster) -> None:
+    """A replica that has forgotten what it acknowledged could have others forget it, too."""
+    if any((data / "wal").glob("*.wal")):
+        return
+    # An older copy of the log is no remedy among several replicas: it forgets writes just the same.
+    if cluster.machine is not None:
+        remedy = (
+            f"Run `podling machine remove {cluster.machine.name}` on another machine with a "
+            "replica, then `podling down --purge --keep-volumes` and `podling join` here. If there "
+            "is no other replica, restore a backup"
+        )
+    elif len(cluster.replicas) > 1:
+        remedy = (
+            "Save the data of the other replicas with `podling backup FILE`, then restore it: "
+            "podling down --purge --keep-volumes && podling up --restore FILE"
+        )
+    else:
+        remedy = f"Either restore {data} from a copy, or start over with: podling down --purge"
+    raise LostData(
+        f"the log in {data / 'wal'} is gone, and without it this replica could undo writes that it "
+        f"has acknowledged. {remedy}"
+    )
+
+
+async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int:
+    scheduling.wake_soon()
+    stop = Shutdown()
+    registry = CollectorRegistry()
+    ProcessCollector(namespace=METRICS_NAMESPACE, registry=registry)
+    server = _store(layout, cluster, replica, registry, stop)
+    store = server.store
+    service = Service(EmbeddedStorage(store), store.status, lambda: generate_latest(registry))
+    parts: list[Component] = [
+        LoopLag(registry, namespace=METRICS_NAMESPACE),
+        server,
+        StorageServer(layout.socket(store_of(replica.name)), service),
+        ScheduledCollector(registry, namespace=METRICS_NAMESPACE),
+    ]
+    if cluster.machine is not None:
+        parts.append(Publication(store.members, replica.name, (), stop.fail))
+    if replica == cluster.replicas[0]:
+        parts.append(ScheduledBackups(layout, system_wall_clock))
+    return await components.run(parts, stop, (DataDirectoryError, ReplicaError, TransportError))
+
+
+def _store(
+    layout: Layout,
+    cluster: Cluster,
+    entry: ReplicaEntry,
+    registry: CollectorRegistry,
+    stop: Shutdown,
+) -> StoreServer:
+    timings = PROFILES[cluster.timings]
+    config = ReplicaConfig(
+        name=entry.name,
+        member_id=entry.member_id,
+        cluster_id=cluster.cluster_id,
+        members={
+            replica.member_id: Member(replica.name, (replica.peer_url,))
+            for replica in (*roster.all_replicas(layout, cluster), entry)
+            if replica.member_id
+        },
+        join=cluster.machine is not None and cluster.machine.joined,
+        data_dir=layout.data(entry.name),
+        heartbeat_interval=timings.heartbeat_interval,
+        election_timeout=timings.election_timeout,
+    )
+    rng = ids.system_rng()
+    metrics = StoreMetrics(registry)
+    identity = cluster.cluster_id, entry.member_id
+    peers = GrpcTransportConfig(*identity, config.members, _peer_tls(layout, cluster, entry))
+    listener = ListenerConfig(f"unix:{layout.socket(entry.etcd_socket)}", *identity)
+    server = StoreServer(
+        StoreServerConfig(config, listener=listener),
+        disk=OsDisk(metrics.synced),
+        transport=GrpcTransport(peers, rng),
+        rng=rng,
+        new_id=ids.random_u64,
+        fatal=stop.fail,
+    )
+    metrics.report(server.store)
+    return server
+
+
+def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:
+    if cluster.machine is None:
+        name = entry.name
+        return PeerTls.from_files(
+            layout.certificate("ca"), layout.certificate(name), layout.key(name)
+        )
+    # Members come and go, so they cannot be known by name. They have an authority of their own,
+    # as kubeadm's etcd has, which only replicas can derive; backdated, for a clock that is off.
+    authority = Authority.of_secret(
+        "podling-peers", layout.key("ca").read_bytes(), lambda: system_wall_clock() - PEER_BACKDATE
+    )
+    return PeerTls(
+        authority.pem, *authority.sign(Subject(entry.name, (), [entry.address])), by_host=True
+    )

@@ -1,0 +1,65 @@
+"""When a machine may restart: for a new version, or for new certificates."""
+
+import contextlib
+
+import pytest
+
+from podling.admin.agent.lifecycle import is_due
+from podling.admin.machines import upgrades
+from podling.admin.machines.diagnosis import MachineState
+from podling.admin.machines.upgrades import Release
+from podling.cluster.machine_messages import Report
+from podling.cluster.roster import Machine, MachineError
+
+REPLICAS = A, B, C = tuple(Machine(name, "", name) for name in "abc")
+NODE = Machine("n", "", "n", "node")
+
+
+def plan(release: Release, serving: str = "abc") -> dict[str, upgrades.Step]:
+    stores = {NODE: "", A: "leader", B: "follower", C: "follower"}
+    states = [
+        MachineState(machine, Report("0.4.2", 7, store, serving=tuple(serving)))
+        for machine, store in stores.items()
+    ]
+    return {step.state.machine.name: step for step in upgrades.plan(states, release)}
+
+
+def test_followers_go_first_then_the_leader_then_nodes() -> None:
+    steps = plan(Release("0.5.0", 7))
+    assert [(name, bool(step.obstacles)) for name, step in steps.items()] == [
+        ("b", False), ("c", False), ("a", False), ("n", True),
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("version", "serving", "obstacle"),
+    [("0.6.0", "abc", "one minor at a time"), ("0.3.9", "abc", "older"), ("0.4.3", "ab", "quorum")],
+)
+def test_the_plan_says_what_would_break(version: str, serving: str, obstacle: str) -> None:
+    assert obstacle in plan(Release(version, 7), serving)["b"].obstacles[0]
+
+
+@pytest.mark.parametrize(
+    ("joining", "member", "minors"), [(NODE, A, "34"), (B, A, "45"), (B, NODE, "345")]
+)
+def test_who_may_join_is_who_an_upgrade_may_leave_there(
+    joining: Machine, member: Machine, minors: str
+) -> None:
+    admitted = ""
+    for minor in "23456":
+        with contextlib.suppress(MachineError):
+            upgrades.check_joining(joining, f"0.{minor}.0", "0.4.2", of_replica=member.has_replica)
+            admitted += minor
+    assert admitted == minors
+
+
+def test_pods_restart_only_for_a_new_protocol_of_the_shim() -> None:
+    assert [plan(Release("0.5.0", shim))["b"].restarts_pods for shim in (7, 8)] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("age", "serving", "due"),
+    [(0.69, {A, B, C}, ""), (0.71, {A, B, C}, "an"), (0.89, {A, B}, "n"), (0.9, {A, B}, "abcn")],
+)
+def test_replicas_take_turns_to_rotate(age: float, serving: set[Machine], due: str) -> None:
+    assert "".join(m.name for m in (*REPLICAS, NODE) if is_due(age, m, REPLICAS, serving)) == due
