@@ -1,5 +1,5 @@
-# A server that works hard for each request, and a HorizontalPodAutoscaler that gives it as many pods
-# as its load needs. The load comes from a Deployment that you scale yourself.
+# A server that uses CPU for each request, and a HorizontalPodAutoscaler that scales it with its
+# load. The load comes from a Deployment that you scale yourself.
 #
 #   podling kubectl apply -f examples/autoscaling.yaml
 #   podling kubectl scale deployment/load --replicas=2

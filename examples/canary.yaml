@@ -1,5 +1,5 @@
 # A canary: one pod of the new version beside three of the old one, behind the same Service, so that
-# it gets a quarter of the traffic. Promote it when it does well; scale it to nothing when it does not.
+# it gets a quarter of the traffic. Promote it when it does well; scale it to zero if it does not.
 #
 #   podling kubectl apply -f examples/canary.yaml
 #   podling kubectl get service shop                     # then a few times: curl CLUSTER-IP:8080

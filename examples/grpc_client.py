@@ -1,4 +1,4 @@
-"""A program that speaks to a cluster over gRPC: who leads, and which pods come and go.
+"""Prints a cluster's leader and watches its pods, over gRPC.
 
 python examples/grpc_client.py ~/.podling
 """
@@ -14,7 +14,7 @@ from podling.controlplane.clusterpb import cluster_pb2 as pb
 from podling.controlplane.clusterpb import cluster_pb2_grpc as rpc
 
 root = Path(sys.argv[1]).expanduser()
-# This target stays good when a replica is lost: gRPC reconnects, and another one answers.
+# This target stays valid when a replica is lost: gRPC reconnects, and another one answers.
 status = [sys.executable, "-m", "podling", "--dir", root, "status", "--output", "json"]
 target = json.loads(subprocess.check_output(status))["grpc_target"]
 ca, key, certificate = (

@@ -1,4 +1,4 @@
-# A queue that a CronJob fills, and workers that empty it. The queue is a folder with a file for each
+# A queue that a CronJob fills, and workers that empty it. The queue is a directory with a file for each
 # task, on a volume that all nodes see. A worker ends when there is nothing left to take; the Job says
 # how many work at once, leaves `completions` out, and is complete when they have ended.
 #

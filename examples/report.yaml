@@ -1,4 +1,4 @@
-# A report that three workers make together, anew each hour: each gets a number, JOB_COMPLETION_INDEX,
+# A report that three workers make together every hour: each gets a number, JOB_COMPLETION_INDEX,
 # and takes its part of the work.
 #
 #   podling kubectl apply -f examples/report.yaml

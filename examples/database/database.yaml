@@ -1,5 +1,5 @@
-# A database of three members that agree with each other, each with a disk of its own: Podling's own
-# store, which any etcd client can use. Kill members as you like; their data stays.
+# A replicated database of three members, each with its own volume. It is Podling's store, which any
+# etcd client can use. The data survives when you delete the pods.
 #
 #   podling kubectl apply -f examples/database/database.yaml
 #   podling kubectl rollout status statefulset/database

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator
 from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
 DRAIN_SECONDS = 2.0
-"""Longer than the news of a leaving pod takes to every proxy."""
+"""Longer than it takes every proxy to learn that a pod is terminating."""
 
 PAGE = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>Guestbook</title>
@@ -36,7 +36,7 @@ draining = web.AppKey("draining", asyncio.Event)
 
 
 def storage_url() -> str:
-    """By its DNS name; by the variables that every Service gives, where pods lack cluster DNS."""
+    """Find the storage by DNS name, or by its Service's variables if there is no cluster DNS."""
     try:
         socket.getaddrinfo("storage", None)
     except OSError:

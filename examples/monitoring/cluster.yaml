@@ -1,4 +1,4 @@
-# The cluster's API servers, which also tell of their scheduler, controllers and store.
+# The cluster's API servers, which also serve the metrics of their scheduler, controllers and store.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:

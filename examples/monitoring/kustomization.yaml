@@ -1,4 +1,4 @@
-# Prometheus watches the cluster and a shop, told what to scrape by ServiceMonitors. It wants Debian's
+# Prometheus monitors the cluster and a shop, configured by ServiceMonitors. It needs Debian's
 # package `prometheus`, and kopf in the environment that Podling is in: pip install kopf
 #
 #   podling kubectl apply -f examples/monitoring/servicemonitors.yaml     # the kind first

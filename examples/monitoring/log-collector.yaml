@@ -1,4 +1,4 @@
-# On each node, a pod that reads the logs of all others there and puts them together in one folder.
+# On each node, a pod that reads the logs of all others there and collects them in one directory.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -1,4 +1,4 @@
-"""Writes what all containers of a node say to one file: `namespace/pod/container time stream text`.
+"""Merges a node's container logs into one file: `namespace/pod/container time stream text`.
 
 It remembers nothing: when it is started again, it truncates the file.
 """

@@ -1,4 +1,4 @@
-"""Keeps Prometheus' files of targets: the nodes, and what the cluster's ServiceMonitors select.
+"""Maintains Prometheus' target files: the nodes, and what the cluster's ServiceMonitors select.
 
 kopf run --standalone --all-namespaces monitor_operator.py
 """
@@ -13,7 +13,7 @@ import kopf
 
 FOLDER = Path(os.environ["TARGETS"])
 
-# What an endpoint of a ServiceMonitor may say, and the Prometheus label that carries it.
+# The fields of a ServiceMonitor's endpoint, and the Prometheus label for each.
 SETTINGS = {
     "path": "__metrics_path__",
     "scheme": "__scheme__",
@@ -57,7 +57,7 @@ async def reconcile(objects: kopf.Index[str, Any], **_: Any) -> None:
 
 
 def kubelet(node: Any) -> Iterator[Any]:
-    """What the kubelet counts of itself, and what the node's pods use."""
+    """Return the targets for a node's kubelet metrics and pod usage."""
     (address,) = (a["address"] for a in node["status"]["addresses"] if a["type"] == "InternalIP")
     port = node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"]
     for path in ("/metrics", "/metrics/resource"):

@@ -1,4 +1,4 @@
-# Prometheus, and beside it the operator that tells it what to scrape. All that both may do is read.
+# Prometheus, and beside it the operator that tells it what to scrape. Both have read-only access.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

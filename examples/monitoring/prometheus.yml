@@ -1,4 +1,4 @@
-# `monitor_operator.py` keeps the files of targets up to date; Prometheus reads them again when they change.
+# `monitor_operator.py` keeps the target files up to date; Prometheus reads them again when they change.
 global:
   scrape_interval: 5s
 scrape_configs:

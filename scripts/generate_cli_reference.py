@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""Write docs/reference/cli.md from the help texts of the command line.
+
+scripts/generate_cli_reference.py           rewrite the page
+scripts/generate_cli_reference.py --check   fail if the committed page is stale
+"""
+
+import argparse
+import inspect
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from podling.cli.main import main as podling
+
+PAGE = Path(__file__).resolve().parents[1] / "docs/reference/cli.md"
+HEADER = """\
+# Command reference
+
+<!-- Written by scripts/generate_cli_reference.py. Edit the help texts, then run it again. -->
+
+This page has the same text as `podling COMMAND --help`."""
+
+
+def render(command: click.Command, name: str) -> str:
+    """Return the whole page, with a section for `command` and for each visible subcommand."""
+    return "\n\n".join([HEADER, *_blocks(click.Context(command, info_name=name))]) + "\n"
+
+
+def _blocks(context: click.Context) -> Iterator[str]:
+    command = context.command
+    children = list(_children(context))
+    yield f"{'##' if context.command_path.count(' ') < 2 else '###'} {context.command_path}"
+    usage = " ".join([context.command_path, *command.collect_usage_pieces(context)])
+    yield f"```text\n{usage}\n```"
+    yield from _paragraphs(command.help)
+    if children:
+        rows = [(_link(child), _summary(child.command)) for child in children]
+        yield _table("Command", rows)
+    for section, rows in _options(context).items():
+        yield _table(section, rows)
+    yield from _paragraphs(command.epilog)
+    for child in children:
+        yield from _blocks(child)
+
+
+def _children(context: click.Context) -> Iterator[click.Context]:
+    if isinstance(context.command, click.Group):
+        for name in context.command.list_commands(context):
+            command = context.command.get_command(context, name)
+            if command is not None and not command.hidden:
+                yield click.Context(command, parent=context, info_name=name)
+
+
+def _options(context: click.Context) -> dict[str, list[tuple[str, str]]]:
+    """Return the visible options by heading, in the order of `--help`."""
+    sections: dict[str, list[tuple[str, str]]] = {
+        section: [] for section in getattr(context.command, "sections", ())
+    }
+    default = "Other options" if sections else "Option"
+    for parameter in context.command.params:
+        if record := parameter.get_help_record(context):
+            rows = sections.setdefault(getattr(parameter, "section", default), [])
+            rows.append((f"`{record[0]}`", _prose(record[1])))
+    return {section: rows for section, rows in sections.items() if rows}
+
+
+def _paragraphs(text: str | None) -> Iterator[str]:
+    """Follow click: a form feed ends the help, and a backspace keeps a paragraph's line breaks."""
+    for paragraph in inspect.cleandoc(text or "").partition("\f")[0].split("\n\n"):
+        if paragraph.startswith("\b\n"):
+            yield "```text\n" + paragraph.removeprefix("\b\n") + "\n```"
+        elif paragraph.strip():
+            yield _prose(paragraph)
+
+
+def _prose(text: str) -> str:
+    """Return the text on one line, with Markdown's special characters escaped outside code."""
+    return re.sub(
+        r"`[^`]*`|([*<\\])",
+        lambda found: f"\\{found[1]}" if found[1] else found[0],
+        " ".join(text.split()),
+    )
+
+
+def _summary(command: click.Command) -> str:
+    return next(_paragraphs(command.help), "")
+
+
+def _link(context: click.Context) -> str:
+    return f"[`{context.info_name}`](#{context.command_path.replace(' ', '-')})"
+
+
+def _table(heading: str, rows: list[tuple[str, str]]) -> str:
+    lines = [(heading, "Description"), ("---", "---"), *rows]
+    return "\n".join(
+        "| " + " | ".join(cell.replace("|", "\\|") for cell in line) + " |" for line in lines
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Write the command reference.")
+    parser.add_argument("--check", action="store_true", help="fail if the page is stale")
+    check = parser.parse_args().check
+    page = render(podling, "podling")
+    if not check:
+        PAGE.write_text(page)
+    elif not PAGE.exists() or PAGE.read_text() != page:
+        sys.exit(f"{PAGE} is stale; run: .venv/bin/python scripts/generate_cli_reference.py")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,24 @@
+import subprocess
+import sys
+
+import click
+
+from scripts import generate_cli_reference
+
+
+def test_the_committed_reference_is_current():
+    command = [sys.executable, generate_cli_reference.__file__, "--check"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_hidden_commands_and_options_are_left_out_and_markdown_is_escaped():
+    options = [
+        click.Option(["--mode"], type=click.Choice(["a", "b"]), help="Use '*' or `<x>`."),
+        click.Option(["--secret"], hidden=True),
+    ]
+    commands = [click.Command("shown", params=options), click.Command("secret", hidden=True)]
+    page = generate_cli_reference.render(click.Group(commands=commands), "tool")
+    assert "## tool shown\n" in page
+    assert r"| `--mode [a\|b]` | Use '\*' or `<x>`. |" in page
+    assert "secret" not in page

@@ -1,0 +1,114 @@
+"""What the Markdown files point to exists: links, anchors, paths, commands and Python names."""
+
+import pkgutil
+import re
+import subprocess
+from pathlib import Path, PurePosixPath
+
+import click
+import pytest
+
+from podling.cli.main import main
+from tests.docs.guide_runner import BLOCK
+
+ROOT = Path(__file__).resolve().parents[2]
+FILES = subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines()
+# From git, because a directory that was moved stays on disk for the sake of its __pycache__.
+TRACKED = {str(path) for name in FILES for path in (name, *PurePosixPath(name).parents)}
+PAGES = [name for name in FILES if name.endswith(".md") and not name.startswith("tests/")]
+TOP = "|".join(sorted({re.escape(name.split("/")[0]) for name in FILES if "/" in name}))
+PATH = re.compile(rf"(?<![\w/.~-])(?:{TOP})/[\w./-]*\w")
+COMMAND = re.compile(r"(?:^|[ /])podling ((?:[a-z-][\w=-]* ?)(?:[^\n#&|]|(?<=\\)\n)*)", re.M)
+PYTHON_NAME = re.compile(r"podling(\.\w+)+")
+NOT_PYTHON = {"podling.cluster.v1", "podling.io"}
+
+each_page = pytest.mark.parametrize("page", PAGES)
+
+
+def prose(path):
+    return BLOCK.sub("", path.read_text())
+
+
+def code(page):
+    """The inline code and the code blocks of a page."""
+    inline = re.findall(r"`([^`]+)`", prose(ROOT / page))
+    blocks = BLOCK.findall((ROOT / page).read_text())
+    return [" ".join(each.split()) for each in inline] + [
+        text for language, text in blocks if language in ("sh", "console")
+    ]
+
+
+def anchors(path):
+    headings = re.findall(r"^#+ (.*)", prose(path), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", each).lower().replace(" ", "-") for each in headings}
+
+
+def links(page):
+    """Each relative link of a page, as its target's path and an anchor."""
+    for link in re.findall(r"\]\((?!https?:)([^)\s]+)\)", prose(ROOT / page)):
+        name, _, anchor = link.partition("#")
+        yield ((ROOT / page).parent / name if name else ROOT / page).resolve(), anchor
+
+
+def unknown_words(arguments):
+    """The subcommands and long options in a `podling` command line that do not exist."""
+    command, unknown = main, []
+    words = arguments.split(" -- ")[0].split()
+    for previous, word in zip(["", *words], words, strict=False):
+        if word.startswith("--"):
+            flags = [flag for each in command.params for flag in (*each.opts, *each.secondary_opts)]
+            if word.partition("=")[0] not in (*flags, "--help", "--"):
+                unknown.append(word)
+        elif isinstance(command, click.Group) and word.isalpha() and previous[:1] != "-":
+            command = command.get_command(click.Context(command), word)
+            if command is None or command.name == "kubectl":
+                return [*unknown, word] if command is None and word.islower() else unknown
+    return unknown
+
+
+@each_page
+def test_links_lead_to_a_file_and_a_heading(page):
+    broken = [
+        f"{target}#{anchor}"
+        for target, anchor in links(page)
+        if str(target.relative_to(ROOT)) not in TRACKED
+        or (anchor and anchor not in anchors(target))
+    ]
+    assert not broken
+
+
+@each_page
+def test_paths_of_the_repository_exist(page):
+    named = {path for text in code(page) for path in PATH.findall(text)}
+    placeholders = {path for path in named if re.search(r"/[A-Z]+\b(?!\.md)", path)}
+    assert not named - placeholders - TRACKED
+
+
+@each_page
+def test_commands_and_their_options_exist(page):
+    lines = [line for text in code(page) for line in COMMAND.findall(text)]
+    assert not {line: words for line in lines if (words := unknown_words(line))}
+
+
+@pytest.mark.parametrize("page", ["docs/reference/python-api.md", "docs/reference/grpc.md"])
+def test_python_names_can_be_imported(page):
+    names = {text for text in code(page) if PYTHON_NAME.fullmatch(text)} - NOT_PYTHON
+    assert names
+    for name in names:
+        pkgutil.resolve_name(name)
+
+
+def test_every_page_is_linked_from_another():
+    linked = {target for page in PAGES for target, _ in links(page) if target != ROOT / page}
+    assert [page for page in PAGES if ROOT / page not in linked] == ["README.md"]
+
+
+def test_the_example_of_the_readme_is_one_that_the_testing_guide_runs():
+    (example,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+    assert example in (ROOT / "docs/guide/testing.md").read_text()
+
+
+def test_a_wrong_command_line_is_noticed():
+    assert unknown_words("image map web --nonsense -- ls --all") == ["--nonsense"]
+    assert unknown_words("--dir c image nonsense") == ["nonsense"]
+    assert unknown_words("kubectl get pods --watch") == []
