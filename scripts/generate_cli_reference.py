@@ -22,7 +22,8 @@ HEADER = """\
 
 <!-- Written by scripts/generate_cli_reference.py. Edit the help texts, then run it again. -->
 
-This page has the same text as `podling COMMAND --help`."""
+This page has the same text as `podling COMMAND --help`. The option `--dir` is listed only once;
+commands that work on a cluster also accept it after their name."""
 
 
 def render(command: click.Command, name: str) -> str:
@@ -56,13 +57,16 @@ def _children(context: click.Context) -> Iterator[click.Context]:
 
 
 def _options(context: click.Context) -> dict[str, list[tuple[str, str]]]:
-    """Return the visible options by heading, in the order of `--help`."""
+    """Return the visible options by heading, in the order of `--help`. The option `--dir` is listed only once;
+    commands that work on a cluster also accept it after their name."""
     sections: dict[str, list[tuple[str, str]]] = {
         section: [] for section in getattr(context.command, "sections", ())
     }
     default = "Other options" if sections else "Option"
     for parameter in context.command.params:
-        if record := parameter.get_help_record(context):
+        is_repeated = parameter.opts == ["--dir"] and context.parent is not None
+        is_option = isinstance(parameter, click.Option)
+        if is_option and not is_repeated and (record := parameter.get_help_record(context)):
             rows = sections.setdefault(getattr(parameter, "section", default), [])
             rows.append((f"`{record[0]}`", _prose(record[1])))
     return {section: rows for section, rows in sections.items() if rows}

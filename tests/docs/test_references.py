@@ -81,7 +81,8 @@ def test_links_lead_to_a_file_and_a_heading(page):
 def test_paths_of_the_repository_exist(page):
     named = {path for text in code(page) for path in PATH.findall(text)}
     placeholders = {path for path in named if re.search(r"/[A-Z]+\b(?!\.md)", path)}
-    assert not named - placeholders - TRACKED
+    missing = sorted(named - placeholders - TRACKED)
+    assert not missing
 
 
 @each_page
