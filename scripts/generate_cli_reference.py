@@ -57,8 +57,7 @@ def _children(context: click.Context) -> Iterator[click.Context]:
 
 
 def _options(context: click.Context) -> dict[str, list[tuple[str, str]]]:
-    """Return the visible options by heading, in the order of `--help`. The option `--dir` is listed only once;
-    commands that work on a cluster also accept it after their name."""
+    """Return the visible options by heading, in the order of `--help`."""
     sections: dict[str, list[tuple[str, str]]] = {
         section: [] for section in getattr(context.command, "sections", ())
     }
