@@ -1,4 +1,4 @@
-"""`podling runtime`: the container runtime alone, for crictl or any kubelet."""
+"""The command `podling runtime`, which runs the container runtime alone."""
 
 import sys
 from ipaddress import IPv4Network
@@ -16,7 +16,7 @@ from podling.programs.standalone.runtime.runtime_process import RuntimeOptions
 
 
 def pod_cidr(text: str) -> IPv4Network:
-    """A flag's value; raises ValueError."""
+    """Parse the value of --pod-cidr. Raises ValueError."""
     network = IPv4Network(text)
     if not 17 <= network.prefixlen <= 29:
         raise ValueError(f"{text} is not between /17 and /29")
@@ -28,7 +28,8 @@ def pod_cidr(text: str) -> IPv4Network:
 @click.option(
     "--listen",
     metavar="SOCKET",
-    help="Where to serve CRI: a path or a unix:// URL.  [default: DIR/runtime/cri.sock]",
+    help="Socket on which to serve CRI, as a path or a unix:// URL (default: runtime/cri.sock "
+    "in --dir).",
 )
 @click.option(
     "--pod-cidr",
@@ -36,14 +37,16 @@ def pod_cidr(text: str) -> IPv4Network:
     metavar="CIDR",
     default="127.1.64.0/24",
     show_default=True,
-    help="Pod addresses, until a kubelet names others. Outside 127.0.0.0/8, pods get network "
-    "namespaces; that needs root and takes the whole /16 around the range.",
+    help="Range of pod addresses, until a kubelet sets another one. Outside 127.0.0.0/8, pods "
+    "get network namespaces, which needs root and occupies the whole /16 around the "
+    "range.",
 )
 @setting_options("registry_mirror", "insecure_registry")
 @click.option(
     "--nri-socket",
     type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
-    help="Accept NRI plugins there; they expect /var/run/nri/nri.sock.",
+    help="Socket on which to accept NRI plugins, which expect /var/run/nri/nri.sock (default: "
+    "no NRI).",
 )
 @click.pass_obj
 def runtime(
@@ -54,10 +57,10 @@ def runtime(
     insecure_registry: str,
     nri_socket: Path | None,
 ) -> None:
-    """Serve CRI without a cluster, for crictl or a kubelet.
+    """Run the container runtime without a cluster, serving CRI to crictl or a kubelet.
 
-    SIGTERM or Ctrl-C stops its containers, too. They outlive a crash, and the next start adopts
-    them. Images are those of `podling image`.
+    SIGTERM or Ctrl-C also stops the containers. If the runtime crashes they keep running, and the
+    next start adopts them. It uses the images of `podling image`.
     """
     read_only_python.execute(sys.orig_argv[1:])
     state = layout.root / "runtime"

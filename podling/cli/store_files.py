@@ -1,6 +1,6 @@
-"""`podling store inspect`, `snapshot` and `recover`: a member's files, with etcd's flag names.
+"""The commands `podling store inspect`, `snapshot` and `recover`, with etcd's flag names.
 
-Each is small; what it does lives in `controlplane.store.offline`.
+They work on a member's files, by means of `podling.controlplane.store.offline`.
 """
 
 import json
@@ -37,7 +37,7 @@ EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 @contextmanager
 def _told() -> Iterator[None]:
-    """What cannot be done is reported in one line."""
+    """Turn expected errors into one-line messages of the command."""
     try:
         yield
     except (OfflineError, DataDirectoryError, LauncherError) as error:
@@ -45,7 +45,7 @@ def _told() -> Iterator[None]:
 
 
 def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wanted:
-    """FROM:TO, either of which may be left out; or one index."""
+    """Parse FROM:TO, where either may be omitted, or a single index."""
     if value is None:
         return None
     first, colon, last = value.partition(":")
@@ -64,13 +64,19 @@ def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wa
     callback=_entry_range,
     help="List the entries of the log between these indexes.",
 )
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    help="Output format (default: text).",
+)
 @click.pass_context
 def inspect(context: click.Context, directory: Path, entries: Wanted, output: str) -> None:
-    """Tell what the data directory DIRECTORY holds, and what is wrong with it.
+    """Show the contents and any damage of the data directory DIRECTORY.
 
-    Changes nothing, and takes no lock: the member may run. Ends with 1 if no member would start on
-    the directory.
+    This changes nothing and takes no lock, so the member may be running. The exit status is 1 if a
+    member could not start from the directory.
     """
     with _told():
         found = inspection.inspect(OsDisk(), directory)
@@ -84,7 +90,7 @@ def inspect(context: click.Context, directory: Path, entries: Wanted, output: st
 
 @click.group()
 def snapshot() -> None:
-    """Save the state of a store to a file, look at it, make a new cluster of it."""
+    """Save, check and restore snapshots of a store."""
 
 
 @snapshot.command()
@@ -96,16 +102,42 @@ def snapshot() -> None:
     envvar="ETCDCTL_ENDPOINTS",
     help="Client URL of the one member to ask.",
 )
-@click.option("--cacert", type=EXISTING_FILE, envvar="ETCDCTL_CACERT", help="Authority, PEM.")
-@click.option("--cert", type=EXISTING_FILE, envvar="ETCDCTL_CERT", help="Certificate, PEM.")
-@click.option("--key", type=EXISTING_FILE, envvar="ETCDCTL_KEY", help="Its key, PEM.")
-@click.option("--user", default="", envvar="ETCDCTL_USER", help="NAME or NAME:PASSWORD.")
-@click.option("--password", default="", envvar="ETCDCTL_PASSWORD", help="The user's.")
 @click.option(
-    "--command-timeout", default=30.0, show_default=True, help="Seconds without an answer."
+    "--cacert",
+    type=EXISTING_FILE,
+    envvar="ETCDCTL_CACERT",
+    help="CA bundle that verifies the member's certificate.",
+)
+@click.option(
+    "--cert",
+    type=EXISTING_FILE,
+    envvar="ETCDCTL_CERT",
+    help="Client certificate to present to the member.",
+)
+@click.option("--key", type=EXISTING_FILE, envvar="ETCDCTL_KEY", help="Private key of --cert.")
+@click.option(
+    "--user",
+    default="",
+    envvar="ETCDCTL_USER",
+    metavar="NAME[:PASSWORD]",
+    help="User to authenticate as, if the store has authentication enabled.",
+)
+@click.option(
+    "--password",
+    default="",
+    envvar="ETCDCTL_PASSWORD",
+    metavar="PASSWORD",
+    help="Password of --user.",
+)
+@click.option(
+    "--command-timeout",
+    default=30.0,
+    show_default=True,
+    metavar="SECONDS",
+    help="Seconds to wait for each response of the member.",
 )
 def save(file: Path, endpoints: str, command_timeout: float, **access: Any) -> None:
-    """Save the state that a member has now to FILE."""
+    """Save a snapshot of a running member to FILE."""
     with _told():
         endpoint = _endpoint(endpoints, **access)
         size = snapshot_download.save(OsDisk(), endpoint, file, command_timeout)
@@ -146,9 +178,10 @@ def _endpoint(
     type=click.Choice(["simple", "table", "json", "fields"]),
     default="simple",
     show_default=True,
+    help="Output format, as in etcdctl.",
 )
 def status(file: Path, write_out: str) -> None:
-    """Check the saved FILE and tell hash, revision, number of keys and size."""
+    """Verify the snapshot FILE, and print its hash, revision, number of keys and size."""
     with _told():
         found = saved_snapshot.status(OsDisk(), file)
     for line in _STATUS_FORMATS[write_out](found):
@@ -157,25 +190,50 @@ def status(file: Path, write_out: str) -> None:
 
 @snapshot.command("restore")
 @click.argument("file", type=EXISTING_FILE)
-@click.option("--data-dir", type=DIRECTORY, help="Where to make it; NAME.podling if not given.")
-@click.option("--name", default="default", show_default=True, help="Of this member.")
+@click.option(
+    "--data-dir", type=DIRECTORY, help="Data directory to create (default: NAME.podling)."
+)
+@click.option(
+    "--name",
+    default="default",
+    show_default=True,
+    metavar="NAME",
+    help="Name of this member in --initial-cluster.",
+)
 @click.option(
     "--initial-cluster",
     default="default=http://localhost:2380",
     show_default=True,
-    help="All members of the new cluster: NAME=PEER-URL,...",
+    metavar="NAME=PEER-URL,...",
+    help="All members of the new cluster.",
 )
-@click.option("--initial-cluster-token", default="etcd-cluster", show_default=True)
+@click.option(
+    "--initial-cluster-token",
+    default="etcd-cluster",
+    show_default=True,
+    metavar="TOKEN",
+    help="Token that distinguishes the new cluster from others with the same URLs.",
+)
 @click.option(
     "--initial-advertise-peer-urls",
     default="http://localhost:2380",
     show_default=True,
-    help="This member's, as --initial-cluster has them.",
+    metavar="URL,...",
+    help="Peer URLs of this member. They must match its entry in --initial-cluster.",
 )
-@click.option("--skip-hash-check", is_flag=True, help="Take a file without a hash at its end.")
-@click.option("--bump-revision", default=0, help="Add so much to the revision.")
 @click.option(
-    "--mark-compacted", is_flag=True, help="Compact at the new revision; with --bump-revision."
+    "--skip-hash-check", is_flag=True, help="Accept a snapshot that has no checksum at its end."
+)
+@click.option(
+    "--bump-revision",
+    default=0,
+    metavar="N",
+    help="Increase the revision by N, so that no client has seen a later one (default: 0).",
+)
+@click.option(
+    "--mark-compacted",
+    is_flag=True,
+    help="With --bump-revision, mark the new revision as compacted, so that watchers list again.",
 )
 def restore_command(
     file: Path,
@@ -185,9 +243,9 @@ def restore_command(
     initial_advertise_peer_urls: str,
     **options: Any,
 ) -> None:
-    """Make the data directory of a member of a new cluster, which begins with the saved FILE.
+    """Create the data directory of one member of a new cluster from the snapshot FILE.
 
-    To be done for each member, with the same FILE and the same --initial-cluster.
+    Run this for each member, with the same FILE and the same --initial-cluster.
     """
     with _told():
         cluster = etcd_urls.parse_cluster("initial-cluster", initial_cluster)
@@ -212,19 +270,25 @@ def restore_command(
 
 @click.command()
 @click.argument("directory", type=DIRECTORY, required=False)
-@click.option("--data-dir", type=DIRECTORY, help="The same as DIRECTORY.")
 @click.option(
-    "--force-new-cluster", is_flag=True, help="Do it; without this, only tell what would be done."
+    "--data-dir",
+    type=DIRECTORY,
+    help="Data directory, as an alternative to the argument DIRECTORY.",
+)
+@click.option(
+    "--force-new-cluster",
+    is_flag=True,
+    help="Make the change. Without this flag, the command only prints what it would do.",
 )
 @click.pass_context
 def recover(
     context: click.Context, directory: Path | None, data_dir: Path | None, force_new_cluster: bool
 ) -> None:
-    """Make a cluster of one of the stopped member whose data are in DIRECTORY.
+    """Turn the stopped member in DIRECTORY into a new cluster with only that member.
 
-    For when the majority of a cluster is lost for good. Take the member with the longest log (see
-    `podling store inspect`): what none of its entries says is lost. The other members must never
-    be started again; add new ones, with empty directories.
+    Use this when a majority of the members is lost permanently. Choose the member with the longest
+    log (see `podling store inspect`), because writes that are not in its log are lost. Never start
+    the other members again; add new ones with empty data directories.
     """
     path = data_dir or directory
     if path is None or (data_dir and directory and data_dir != directory):
@@ -234,7 +298,7 @@ def recover(
         if not decided.is_done and force_new_cluster:
             _carry_out(decided)
     if decided.is_done:
-        click.echo(f"{path} is a cluster of {decided.identity} alone already: nothing to do")
+        click.echo(f"{path} is already a cluster with only {decided.identity}: nothing to do")
     elif force_new_cluster:
         click.echo("done: start the member, then add new ones to it")
     else:
@@ -308,7 +372,7 @@ _STATUS_FORMATS: dict[str, Callable[[SnapshotStatus], Sequence[str]]] = {
 
 
 def _bytes(size: float) -> str:
-    """As etcdctl tells sizes: 820 B, 2.1 MB."""
+    """Format a size as etcdctl does, such as 820 B or 2.1 MB."""
     for unit in ("B", "kB", "MB", "GB"):
         if size < 1000 or unit == "GB":
             break

@@ -1,8 +1,8 @@
-"""Makes the open sockets equal the routing table.
+"""Opens and closes listening sockets to match the routing table.
 
-A frontend without endpoints has no socket, so its clients are refused, as kube-proxy rejects them:
-`until nc -z db 5432` waits for the database, not for the proxy. Where only those outside the
-cluster have no endpoints, their packets are dropped, so that a load balancer's check fails.
+A frontend without endpoints has no socket, so its clients are refused, as with kube-proxy: `until
+nc -z db 5432` waits for the database, not for the proxy. If only clients outside the cluster have
+no endpoints, their packets are dropped, so that a load balancer's check fails.
 """
 
 import contextlib
@@ -19,21 +19,28 @@ from podling.aiokit.relay.relays import Relays, Serving
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
 
+PRIVILEGED_PORT = "PrivilegedPort"
+"""The reason that is reported when a Service listens on a higher port than its own."""
+
 
 class ProxySockets(Protocol):
-    """What a proxy gets from its machine, and may share with the proxies of other nodes there."""
+    """The sockets and affinity table that a proxy uses, possibly shared with other nodes on its
+    machine.
+    """
 
     affinities: Affinities
     ports: PortMap
 
     async def listen(self, frontend: Frontend) -> socket.socket:
-        """A listening socket, non-blocking; raises OSError."""
+        """Return a non-blocking listening socket for the frontend. Raises OSError."""
 
     async def release(self, frontend: Frontend) -> None:
-        """This proxy has closed that socket."""
+        """Report that this proxy has closed its socket for the frontend."""
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
-        """A socket from which `endpoint` sees the address `client`; None if there can be none."""
+        """Return a socket whose connections `endpoint` sees as coming from `client`; None if
+        impossible.
+        """
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -54,7 +61,7 @@ class _Listener:
 
 
 class Listeners:
-    """The open sockets of one proxy."""
+    """The listening sockets of one proxy."""
 
     def __init__(self, sockets: ProxySockets, on_problem: OnProblem) -> None:
         self._sockets = sockets
@@ -64,7 +71,11 @@ class Listeners:
         self._relays = Relays("service-proxy")
 
     async def apply(self, table: Table) -> bool:
-        """Open, close and re-route. False if a socket could not be opened: apply again later."""
+        """Open, close and reroute listeners to match the table. If it returns False, apply again
+        later.
+
+        False means that a socket could not be opened.
+        """
         wanted = {frontend: route for frontend, route in table.items() if route.endpoints}
         self._reported = {problem for problem in self._reported if problem[0] in table}
         for frontend, route in table.items():
@@ -82,7 +93,7 @@ class Listeners:
         return len(self._open) == len(wanted)
 
     async def close(self) -> None:
-        """Close everything: listeners first, then the connections that are under way."""
+        """Close the listeners, and then all open connections."""
         while self._open:
             self._open.popitem()[1].serving.close()
         await self._relays.close()
@@ -98,7 +109,7 @@ class Listeners:
                     await self._serve(frontend, route, at=high)
                     if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.
                         return
-                    reason = "PrivilegedPort"
+                    reason = PRIVILEGED_PORT
                     text = f"listening on {frontend} needs root; outside of pods, use {high}"
             self._report(frontend, route, reason, text)
 

@@ -43,7 +43,7 @@ Kubectl = Callable[..., subprocess.CompletedProcess[str]]
 
 
 def installed() -> Path:
-    """The one of `pip install podling[kubectl]`."""
+    """The one of the extra `kubectl`."""
     return Path(sys.executable).with_name("kubectl")
 
 
@@ -59,7 +59,9 @@ def built() -> Path:
     return go_program("kubectl-1.35")
 
 
-@pytest.fixture(params=[installed, found, built])
+@pytest.fixture(
+    params=[installed, found, pytest.param(built, marks=pytest.mark.foreign("kubectl"))]
+)
 def kubectl(request: pytest.FixtureRequest, podling_namespace: ClusterNamespace) -> Kubectl:
     program = request.param()
 

@@ -1,9 +1,9 @@
-"""Which changes of membership could cost the quorum: etcd's strict reconfiguration check. Pure.
+"""etcd's strict reconfiguration check, which refuses membership changes that risk the quorum. Pure.
 
-They look at who was ever started (a member that was added and never seen cannot vote) and at who is
-connected to the member that receives the request. Source: etcd, server/etcdserver (mayAddMember,
-mayRemoveMember, mayPromoteMember) and membership/cluster.go (IsReadyToAddVotingMember, ...). etcd
-wants members connected for five seconds; here it is enough that they are.
+The checks consider which members were ever started (one that was added and never seen cannot vote),
+and which are connected to the member that receives the request. etcd requires five seconds of
+connection; here being connected is enough. Source: etcd, server/etcdserver (mayAddMember,
+mayRemoveMember, mayPromoteMember) and membership/cluster.go (IsReadyToAddVotingMember, ...).
 """
 
 from collections.abc import Iterable
@@ -14,26 +14,25 @@ from podling.controlplane.replica.members.membership import Member, Membership
 
 
 def check_add(membership: Membership, added: Member, me: int, connected: frozenset[int]) -> None:
-    """Before a member is added. Raises NotEnoughStarted or UnhealthyCluster."""
+    """Check that a member can be added safely. Raises NotEnoughStarted or UnhealthyCluster."""
     voters = [membership.members[number] for number in membership.voters]
     started = sum(each.started for each in voters)
     # A single member may always get a second one: that is how a lost cluster is built up again.
     alone = len(voters) == 1 and started == 1
     if not added.learner and not alone and started < majority(len(voters) + 1):
         raise NotEnoughStarted(
-            f"{started} of {len(voters)} voting members have been started: with one more, which is "
-            "not started either, they could not agree on anything. Start those first"
+            f"{started} of {len(voters)} voting members have been started: adding one that is not "
+            "started would leave no quorum. Start the others first"
         )
     away = membership.voters - connected - {me}
     if away:
         raise UnhealthyCluster(
-            f"{_names(membership, away)} not connected: start or remove what is away before a "
-            "member is added"
+            f"{_names(membership, away)} not connected: start or remove them before adding a member"
         )
 
 
 def check_remove(membership: Membership, removed: int, me: int, connected: frozenset[int]) -> None:
-    """Before a member is removed. Raises NotEnoughStarted or UnhealthyCluster."""
+    """Check that a member can be removed safely. Raises NotEnoughStarted or UnhealthyCluster."""
     if removed not in membership.voters:
         return
     left = [membership.members[number] for number in membership.voters - {removed}]
@@ -41,7 +40,7 @@ def check_remove(membership: Membership, removed: int, me: int, connected: froze
     if started < majority(len(left)):
         raise NotEnoughStarted(
             f"without member {removed:x} there would be {len(left)} voting members, {started} of "
-            "them started: they could not agree on anything"
+            "them started, which is no quorum"
         )
     active = membership.voters & (connected | {me})
     if removed in active and len(active) - 1 < majority(len(left)):
@@ -52,7 +51,7 @@ def check_remove(membership: Membership, removed: int, me: int, connected: froze
 
 
 def check_promote(membership: Membership, promoted: int) -> None:
-    """Before a learner becomes a voter. Raises NotEnoughStarted."""
+    """Check that a learner can be promoted safely. Raises NotEnoughStarted."""
     voters = membership.voters - {promoted}
     started = 1 + sum(membership.members[number].started for number in voters)
     if started < majority(len(voters) + 1):

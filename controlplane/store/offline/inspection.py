@@ -1,6 +1,7 @@
-"""What a data directory holds: whose it is, its log, its snapshots, and whether it would start.
+"""Inspects a data directory: its owner, its log, its snapshots, and whether a member can start on
+it.
 
-Reads through `Disk` and writes nothing.
+It reads through `Disk` and writes nothing.
 """
 
 from dataclasses import dataclass, field
@@ -21,32 +22,34 @@ from podling.controlplane.wal.errors import LOG_REMEDY, SNAPSHOT_REMEDY, DataDir
 from podling.controlplane.wal.part_file import PART_SUFFIX
 from podling.controlplane.wal.segments import Identity
 
-_PART_REMEDY = "Nothing: it is being written, or was; the next start removes it"
-_PASSED_OVER_REMEDY = "Nothing: a start has passed it over for an older one. Remove it if you like"
+_PART_REMEDY = "Nothing: it is an unfinished file, which the next start removes"
+_PASSED_OVER_REMEDY = (
+    "Nothing: the member has used an older snapshot instead. Remove it if you like"
+)
 _NO_LOG_REMEDY = (
     "Nothing, if no member has run on the directory yet; otherwise restore it from a copy of this "
     "member's own"
 )
-_OLDER_REMEDY = "Nothing: a start takes the older snapshot and the log behind it"
+_OLDER_REMEDY = "Nothing: the member starts from the older snapshot and the log after it"
 
 
 @dataclass(slots=True)
 class Inspection:
-    """All that is known of a directory."""
+    """The contents and problems found in a data directory."""
 
     path: Path
     format: int | None = None
     identity: Identity | None = None
-    """None if `member.json` cannot be read."""
+    """The cluster and member ID; None if `member.json` cannot be read."""
     log: LogReport = field(default_factory=LogReport)
     snapshots: list[SnapshotReport] = field(default_factory=list)
-    """Newest first."""
+    """The reports on the snapshot files, newest first."""
     problems: list[Problem] = field(default_factory=list)
-    """Those of the log included."""
+    """All problems found, including those of the log."""
 
     @property
     def starts(self) -> bool:
-        """Whether a member would start on it."""
+        """Whether a member can start on this directory."""
         return all(problem.harmless for problem in self.problems)
 
     @property
@@ -57,18 +60,20 @@ class Inspection:
 
     @property
     def is_void(self) -> bool:
-        """Whether the log does not go on from the newest snapshot: a start begins it again."""
+        """Whether the log does not continue from the newest snapshot, so that a start will reset
+        it.
+        """
         return not log_reader.continues(self.log.entries, self.newest)
 
     @property
     def last_index(self) -> int:
-        """Of all entries that a start would find."""
+        """The last index that a starting member would find, in the log or in a snapshot."""
         if self.is_void or not self.log.entries:
             return self.newest.index
         return self.log.entries[-1].index
 
     def configuration(self) -> tuple[int, Configuration] | None:
-        """The newest one, committed or not, and the entry that it is of."""
+        """Return the index and the value of the newest configuration, whether committed or not."""
         in_log = None if self.is_void else self.log.configuration()
         in_snapshot = (self.newest.index, self.newest.configuration)
         if in_log is not None and in_log[0] > in_snapshot[0]:
@@ -77,7 +82,7 @@ class Inspection:
 
 
 def inspect(disk: Disk, path: Path) -> Inspection:
-    """Raises OfflineError if `path` is no data directory, and OSError."""
+    """Inspect a data directory. Raises OfflineError if `path` is not one, and OSError."""
     known = (data_dir.IDENTITY, "wal", "snapshots")
     if not disk.exists(path) or not any(disk.exists(path / name) for name in known):
         raise OfflineError(f"{path} is not the data directory of a member: it has no {known[0]}")
@@ -132,7 +137,9 @@ def _read_snapshots(disk: Disk, found: Inspection) -> None:
 
 
 def _check_complete(found: Inspection) -> None:
-    """Whether the log goes on from the newest readable snapshot to what was committed."""
+    """Record a problem unless the log covers everything from the newest snapshot to the commit
+    index.
+    """
     entries, begun = found.log.entries, found.newest.index
     if not found.log.segments:
         missed = data_dir.needs_log(found.newest)
@@ -140,8 +147,8 @@ def _check_complete(found: Inspection) -> None:
         problem = Problem(found.path / "wal", None, "there is no log", remedy, harmless=not missed)
         found.problems.append(problem)
     if found.is_void:
-        what = f"it does not go on from the snapshot at entry {begun}, which was taken over later"
-        remedy = "Nothing: the next start begins it again behind that snapshot"
+        what = f"it does not continue from the snapshot at entry {begun}, which was installed later"
+        remedy = "Nothing: the next start resets the log after that snapshot"
         found.problems.append(Problem(found.path / "wal", None, what, remedy, harmless=True))
         return
     what = ""

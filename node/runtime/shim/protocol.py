@@ -1,4 +1,4 @@
-"""What the CRI server and the shim say to each other over a Unix socket. Pure.
+"""The protocol between the CRI server and the shim, over a Unix socket. Pure.
 
 A frame is four bytes of length (big-endian) and a JSON object. The shim sends first:
 
