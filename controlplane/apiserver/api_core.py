@@ -134,7 +134,7 @@ class ApiCore:
             self.catalogue,
             self._lookup_cached,
             new,
-            self._first_objects(),
+            self._system_objects(),
             self._default_policy(new).ensure,
             self._backoff(),
             interval=config.bootstrap_seconds,
@@ -190,10 +190,12 @@ class ApiCore:
             "ping": "",
             "etcd": self.cache.lost,
             "watch-cache": "" if loaded else "the store has not been read yet",
-            "bootstrap": "" if self._bootstrap.done.is_set() else "the first objects are not there",
+            "bootstrap": ""
+            if self._bootstrap.done.is_set()
+            else "the system objects have not been created yet",
             "endpoint-reconciler": ""
             if self._is_published()
-            else "not in the endpoints of kubernetes yet",
+            else "this server is not an endpoint of the kubernetes Service yet",
             "shutdown": "the server is stopping" if self._stopping else "",
         }
 
@@ -296,7 +298,7 @@ class ApiCore:
     def _default_policy(self, new: NewObjects) -> DefaultPolicy:
         return DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)
 
-    def _first_objects(self) -> list[FirstObject]:
+    def _system_objects(self) -> list[FirstObject]:
         own = self._config.advertised
         port = own.port if own else system_objects.HTTPS
         return [

@@ -64,7 +64,7 @@ class EventBatches:
                     log.info("event %s was not written: %s", meta.key(event), error)
             return not puts or bool(await self._storage.put_all(puts))
         except (errors.ApiError, StorageError) as error:
-            log.debug("%d events were not written together: %s", len(events), error)
+            log.debug("cannot write %d Events as one batch: %s", len(events), error)
             return False
 
     async def _prepare(self, user: User, event: Object) -> Put:

@@ -75,7 +75,7 @@ class HeavyWork:
         """Run the lightest queued function. The worker thread calls this once for each."""
         _, _, result, work = self._line.get_nowait()
         if not result.set_running_or_notify_cancel():
-            return  # The request was cancelled.
+            return  # The request was canceled.
         try:
             result.set_result(work())
         except BaseException as error:  # noqa: BLE001 - it is raised where the result is awaited

@@ -30,32 +30,32 @@ class ApiMetrics:
         self._registry = registry
         self._requests = Counter(
             "apiserver_request",
-            "Requests that were answered.",
+            "Number of completed requests.",
             ("verb", "group", "version", "resource", "subresource", "code"),
             registry=registry,
         )
         self._seconds = Histogram(
             "apiserver_request_duration_seconds",
-            "Seconds until the answer began.",
+            "Seconds from a request's arrival to the start of its response.",
             ("verb", "group", "version", "resource", "subresource"),
             buckets=_SECONDS,
             registry=registry,
         )
         self.in_flight = Gauge(
             "apiserver_current_inflight_requests",
-            "Requests that are worked on.",
+            "Number of requests in flight.",
             ("request_kind",),
             registry=registry,
         )
         self.watches = Gauge(
             "apiserver_longrunning_requests",
-            "Watches that are open.",
+            "Number of open watches.",
             ("verb",),
             registry=registry,
         )
         self.cache_revision = Gauge(
             "apiserver_watch_cache_resource_version",
-            "Revision that the watch cache has come to.",
+            "Store revision that the watch cache has reached.",
             registry=registry,
         )
         self._series: defaultdict[Labels, _Series] = defaultdict(_Series)

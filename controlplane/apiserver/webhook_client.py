@@ -57,7 +57,7 @@ class WebhookClient:
         """
         loop = self._loop
         if loop is None or asyncio._get_running_loop() is loop:
-            raise WebhookError("a webhook cannot be waited for here")
+            raise WebhookError("a blocking webhook call needs a started client and a worker thread")
         return asyncio.run_coroutine_threadsafe(self.post(config, review), loop).result()
 
     async def post(self, config: Mapping[str, Any], review: Object) -> Any:
@@ -87,7 +87,7 @@ class WebhookClient:
             except aiohttp.ClientConnectorError as error:
                 problem = problem or f'Post "{url}": {error}'
             except TimeoutError:
-                text = f'Post "{url}": no answer within {ANSWER_SECONDS:g} s'
+                text = f'Post "{url}": no response within {ANSWER_SECONDS:g} s'
                 raise WebhookError(text) from None
             except (aiohttp.ClientError, ValueError) as error:
                 raise WebhookError(f'Post "{url}": {error}') from error

@@ -15,7 +15,7 @@ def node_name(pod: Object) -> str:
 
 
 def is_finished(pod: Object) -> bool:
-    """It ran to its end and will not run again."""
+    """Whether the pod's phase is Succeeded or Failed, so that it will not run again."""
     return phase(pod) in FINISHED
 
 

@@ -40,7 +40,7 @@ def load(store: ImageStore, source: Path, name: str = "") -> list[Image]:
         try:
             _extract(source, Path(folder))
         except layers.DAMAGED as error:
-            raise InvalidImage(f"{source} is no archive of images: {error}") from None
+            raise InvalidImage(f"{source} is not an image archive: {error}") from None
         return [*_load(store, Path(folder), name, repository)]
 
 
@@ -105,10 +105,10 @@ def _load(store: ImageStore, folder: Path, name: str, repository: str) -> Iterat
             try:
                 yield from _load_docker(store, folder, name)
             except (json.JSONDecodeError, KeyError, TypeError) as error:
-                text = f"manifest.json is not that of `docker save`: {error!r}"
+                text = f"manifest.json is not in `docker save` format: {error!r}"
                 raise InvalidImage(text) from None
         else:
-            raise InvalidImage("neither an OCI image layout nor an archive of `docker save`")
+            raise InvalidImage("neither an OCI image layout nor a `docker save` archive")
 
 
 def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -> Iterator[Image]:
@@ -184,7 +184,7 @@ def _name(text: str) -> Reference:
 def _inside(folder: Path, name: str) -> Path:
     path = (folder / name).resolve()
     if not path.is_relative_to(folder.resolve()):
-        raise InvalidImage(f"a file outside the archive: {name}")
+        raise InvalidImage(f"the archive refers to a file outside itself: {name}")
     return path
 
 

@@ -180,7 +180,7 @@ def image_config(content: bytes) -> ImageConfig:
             diff_ids=_diff_ids(document["rootfs"]["diff_ids"]),
         )
     except (AttributeError, KeyError, TypeError) as error:
-        raise InvalidImage(f"not the configuration of an image: {error!r}") from None
+        raise InvalidImage(f"invalid image config: {error!r}") from None
 
 
 def _diff_ids(given: Sequence[str]) -> tuple[str, ...]:

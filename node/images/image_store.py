@@ -160,7 +160,7 @@ class ImageStore:
         # A digest may be that of an index, and says nothing of what the tag beside it means.
         name = str(reference.at(reference.digest) if reference.digest else reference)
         self._unpack(manifest)
-        with self._changing() as entries:
+        with self._editing_index() as entries:
             kept = [entry for entry in entries if entry["annotations"][NAME] != name]
             annotations = {NAME: name} | ({PINNED: "pinned"} if pinned else {})
             annotations |= {INDEXES: ",".join(indexes)} if indexes else {}
@@ -172,13 +172,13 @@ class ImageStore:
         """Remove an image with all its names, and the blobs and layers that no other image
         needs.
         """
-        with self._changing() as entries:
+        with self._editing_index() as entries:
             entries[:] = [entry for entry in entries if entry["digest"] != image.manifest.digest]
             self._collect(entries)
 
     def untag(self, image: Image, name: str) -> None:
         """Remove one name of an image, and the image itself if that was its last name."""
-        with self._changing() as entries:
+        with self._editing_index() as entries:
             entries[:] = [entry for entry in entries if entry["annotations"][NAME] != name]
             self._collect(entries)
 
@@ -245,7 +245,7 @@ class ImageStore:
         manifest = descriptors.manifest(self.blob(descriptor.digest).read_bytes())
         config = descriptors.image_config(self.blob(manifest.config.digest).read_bytes())
         if len(config.diff_ids) != len(manifest.layers):
-            raise InvalidImage("the configuration names other layers than the manifest")
+            raise InvalidImage("the image config and the manifest list different layers")
         folders = self._layer_folders(config.diff_ids)
         for number, (layer, diff_id) in enumerate(
             zip(manifest.layers, config.diff_ids, strict=True)
@@ -305,7 +305,7 @@ class ImageStore:
         return self.folder / "index.json"
 
     @contextlib.contextmanager
-    def _changing(self) -> Iterator[list[dict[str, Any]]]:
+    def _editing_index(self) -> Iterator[list[dict[str, Any]]]:
         """Lock the index and yield its entries for modification; they are written on exit."""
         self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         with (self.folder / ".lock").open("w") as lock:
@@ -321,7 +321,7 @@ class ImageStore:
     def _collect(self, entries: Sequence[Mapping[str, Any]]) -> None:
         """Remove the blobs and layers that neither `entries` nor a container need."""
         blobs, folders = set[str](), set[Path]()
-        for entry in [*entries, *self._held()]:
+        for entry in [*entries, *self._live_holders()]:
             image = self._image(descriptors.descriptor(entry), ())
             manifest = descriptors.manifest(self.blob(image.manifest.digest).read_bytes())
             blobs |= {image.manifest.digest, image.id, *(layer.digest for layer in manifest.layers)}
@@ -341,7 +341,7 @@ class ImageStore:
                 if path not in folders:
                     remove_tree(path)
 
-    def _held(self) -> Iterator[Mapping[str, Any]]:
+    def _live_holders(self) -> Iterator[Mapping[str, Any]]:
         for path in (self.folder / "holders").glob("*"):
             holder = json.loads(path.read_text())
             if Path(holder["record"]).exists():

@@ -149,7 +149,7 @@ class _Hashing:
         data = self._source.read(size)
         self.allowed -= len(data)
         if self.allowed < 0:
-            raise tarfile.ReadError("a header or its padding is too long")
+            raise tarfile.ReadError("a tar header or its padding is too long")
         self._digest.update(data)
         if not data:
             data = bytes(min(size, self._padding))
@@ -172,7 +172,7 @@ class _Layer:
         self._root = os.geteuid() == 0
 
     def add(self, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
-        parent, name = self._place(entry.name)
+        parent, name = self._parent_and_name(entry.name)
         path = os.path.join(parent, name.removeprefix(WHITEOUT))
         if not name:
             self._folders[self._folder] = entry.mode, entry.mtime
@@ -235,11 +235,11 @@ class _Layer:
             with open(path, "xb") as file:
                 while content is not None and (block := content.read(1024 * 1024)):
                     file.write(block)
-        elif not self._special(path, entry):
+        elif not self._create_special_file(path, entry):
             return
-        self._own(path, entry)
+        self._apply_owner_and_mode(path, entry)
 
-    def _special(self, path: str, entry: tarfile.TarInfo) -> bool:
+    def _create_special_file(self, path: str, entry: tarfile.TarInfo) -> bool:
         """Create a FIFO or, as root, a device node. Returns whether it did; devices are not
         needed.
         """
@@ -252,7 +252,7 @@ class _Layer:
         os.mknod(path, kind | 0o600, os.makedev(entry.devmajor, entry.devminor))
         return True
 
-    def _own(self, path: str, entry: tarfile.TarInfo) -> None:
+    def _apply_owner_and_mode(self, path: str, entry: tarfile.TarInfo) -> None:
         if self._root:
             os.lchown(path, entry.uid, entry.gid)
         if entry.isreg() or entry.isdir():
@@ -274,13 +274,13 @@ class _Layer:
                     os.setxattr(path, name, value)
 
     def _link(self, path: str, name: str) -> None:
-        parent, last = self._place(name)
+        parent, last = self._parent_and_name(name)
         target = os.path.join(parent, last)
         if not os.path.lexists(target):
-            raise InvalidImage(f"a hard link to {name}, which is not in its layer")
+            raise InvalidImage(f"hard link target {name} is not in its layer")
         os.link(target, path, follow_symlinks=False)
 
-    def _place(self, name: str) -> tuple[str, str]:
+    def _parent_and_name(self, name: str) -> tuple[str, str]:
         """Return the parent directory of the entry `name`, created if necessary, and its base name.
 
         Symlinks are followed as in a container, through this layer and those below, and never lead
@@ -290,8 +290,8 @@ class _Layer:
         if not last:
             return self._folder, ""
         if last.removeprefix(WHITEOUT) in ("", ".", ".."):
-            raise InvalidImage(f"an entry called {name}")
-        return self._make_way(resolve("/".join(parents), self._link_at)), last
+            raise InvalidImage(f"invalid entry name in a layer: {name}")
+        return self._make_parents(resolve("/".join(parents), self._link_at)), last
 
     def _link_at(self, parts: Parts) -> str | None:
         """Return the target of the symlink at this path in this layer or a lower one, or None."""
@@ -310,7 +310,7 @@ class _Layer:
                 return None
         return self._below.visible(parts)
 
-    def _make_way(self, parts: Parts) -> str:
+    def _make_parents(self, parts: Parts) -> str:
         """Create missing parent directories, copying their attributes from the lower layers."""
         path = self._folder
         for length, part in enumerate(parts, 1):

@@ -31,7 +31,7 @@ class MappedImage(tuple[str, ...]):
             raise ValueError(f'the user must be UID or UID:GID, in numbers, not "{user}"')
         for path, words in image.paths.items():
             if path.rpartition("/")[2] in ("", ".", "..") or not words or not words[0]:
-                raise ValueError(f'the path "{path}" must name a file and stand for a program')
+                raise ValueError(f'the path "{path}" must be a file path and map to a program')
         return image
 
     @property

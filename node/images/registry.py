@@ -169,7 +169,7 @@ class Registry:
 def _reason(error: Exception) -> str:
     """Describe a request error without aiohttp's URLs, which may hold passwords or signatures."""
     if isinstance(error, aiohttp.ClientHttpProxyError):
-        return f"the proxy answered {error.status} {error.message}"
+        return f"the proxy returned {error.status} {error.message}"
     if isinstance(error, aiohttp.ClientResponseError):
         return error.message
     if isinstance(error, aiohttp.InvalidURL):

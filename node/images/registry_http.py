@@ -203,7 +203,7 @@ def _redirect(response: aiohttp.ClientResponse) -> URL | None:
     response.release()
     target = response.url.join(URL(response.headers["Location"], encoded=True))
     if target.scheme not in ("http", "https"):
-        raise ValueError(f"a redirect to the unsupported scheme {target.scheme}")
+        raise ValueError(f"redirected to the unsupported scheme {target.scheme}")
     return target
 
 

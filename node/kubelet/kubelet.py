@@ -70,7 +70,7 @@ NOT_HIDDEN = (
     "because the node may not make mount namespaces"
 )
 NO_CGROUPS = "this node cannot enforce all CPU, memory and process limits"
-NO_POD_CIDR = "no range of pod addresses yet (spec.podCIDR): no controller gave one"
+NO_POD_CIDR = "no pod CIDR has been assigned to this node yet (spec.podCIDR)"
 SHUTTING_DOWN = Readiness(False, "KubeletNotReady", "node is shutting down")
 WATCHES = 4
 """The connections for watching objects that pods mount; further objects take turns on them."""
@@ -244,10 +244,10 @@ class Kubelet:
             if not conditions.network_ready:  # The range came late, or the runtime forgot it.
                 await self._runtime.set_pod_cidrs(self._node.pod_cidrs)
             works = conditions.ready and conditions.network_ready
-            trouble = "" if works else conditions.message or "it is not ready"
+            trouble = "" if works else conditions.message or "it reports not ready"
         except RuntimeCallError as error:
             trouble = str(error)
-        message = f"the container runtime does not work: {trouble}" if trouble else ""
+        message = f"the container runtime is down: {trouble}" if trouble else ""
         if trouble and self._readiness.message != message:
             self._mark_not_ready(message)
         elif not trouble and self._readiness is not READY:

@@ -43,5 +43,5 @@ def parse_range(cidr: str, within: IPv4Network) -> IPv4Network:
         name = "loopback" if within.is_loopback else "cluster's"
         raise NetworkError(f"pod address range {cidr} is not in the {name} network {within}")
     if network.num_addresses < 8:
-        raise NetworkError(f"pod address range {cidr} is too small: /29 is the least")
+        raise NetworkError(f"pod address range {cidr} is too small: the minimum size is /29")
     return network

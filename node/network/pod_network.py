@@ -96,7 +96,9 @@ class LoopbackNetwork:
             try:
                 await self._host_ports.open(sandbox_id, held[0], ports)
             except OSError as error:
-                log.error("sandbox %s has lost its host ports: %s", sandbox_id, error.strerror)
+                log.error(
+                    "cannot restore the host ports of sandbox %s: %s", sandbox_id, error.strerror
+                )
 
     async def attach(
         self, sandbox_id: str, ports: Sequence[HostPort] = (), *, own_namespace: bool = False

@@ -37,7 +37,7 @@ def networks_in_use() -> list[IPv4Network]:
 def check(router: Router) -> None:
     """Send test traffic as pods would. Raises OSError, with the remedy if a firewall blocks it."""
     router.add_bridge("probe")
-    if not _arrives(router, socket.socket(type=socket.SOCK_DGRAM), router.host_address):
+    if not _probe_arrives(router, socket.socket(type=socket.SOCK_DGRAM), router.host_address):
         raise _blocked("INPUT", "iptables -I INPUT -i podling+ -j ACCEPT")
     if not _forwards(router):
         raise _blocked("FORWARD", "iptables -I FORWARD -i podling+ -j ACCEPT")
@@ -51,12 +51,12 @@ def _forwards(router: Router) -> bool:
     with router.namespace.entered():
         set_sysctls({f"ipv4/conf/{UPLINK}/accept_local": 1, f"ipv4/conf/{UPLINK}/rp_filter": 0})
     try:
-        return _arrives(router, router.transparent_socket(socket.SOCK_DGRAM), address)
+        return _probe_arrives(router, router.transparent_socket(socket.SOCK_DGRAM), address)
     finally:
         router.host.delete_route(back)
 
 
-def _arrives(router: Router, receiver: socket.socket, address: IPv4Address) -> bool:
+def _probe_arrives(router: Router, receiver: socket.socket, address: IPv4Address) -> bool:
     with router.namespace.entered():
         sender = socket.socket(type=socket.SOCK_DGRAM)
     with sender, receiver:
@@ -70,5 +70,5 @@ def _arrives(router: Router, receiver: socket.socket, address: IPv4Address) -> b
 
 
 def _blocked(chain: str, remedy: str) -> OSError:
-    text = f"the machine's firewall drops packets of pods in {chain}; allow them, as by `{remedy}`"
+    text = f"the machine's firewall drops packets of pods in {chain}; allow them: `{remedy}`"
     return OSError(errno.EHOSTUNREACH, text)

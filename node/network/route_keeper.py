@@ -42,7 +42,7 @@ class RouteKeeper:
                 _drain(changes)
                 try:
                     if self._network.repair():
-                        log.warning("the machine had lost routes to pods; they are restored")
+                        log.warning("restored the machine's missing routes to pods")
                 except OSError as error:
                     log.error("cannot restore the routes to pods: %s", error.strerror)
                 with contextlib.suppress(OSError):  # An overflow is news, too.

@@ -1,6 +1,6 @@
 """Shares one router among all processes of a cluster; it lasts while any of them lives.
 
-The first one creates it. Each notes its two descriptors in a folder, in a file named by its pid,
+The first one creates it. Each notes its two descriptors in a directory, in a file named by its pid,
 and later ones copy them from a process that still runs (pidfd_getfd(2)).
 """
 
@@ -97,7 +97,7 @@ def _copy_descriptors(note: Path) -> list[int]:
             copy = copy_descriptor(int(note.name), descriptor)
             undo.callback(os.close, copy)
             if os.fstat(copy).st_ino != inode:
-                raise OSError(errno.EBADF, "the descriptor is another one")
+                raise OSError(errno.EBADF, "the file descriptor now refers to another file")
             copies.append(copy)
         undo.pop_all()
     return copies

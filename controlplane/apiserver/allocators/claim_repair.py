@@ -57,7 +57,7 @@ class ClaimRepair:
             try:
                 await self.repair()
             except (ApiError, StorageError, TimeoutError) as error:
-                log.warning("service addresses were not checked: %s", error)
+                log.warning("cannot check the allocated Service IPs: %s", error)
 
     async def repair(self) -> None:
         """Run one repair pass. Allocations are read before Services, so no new Service is
@@ -69,7 +69,9 @@ class ClaimRepair:
         services = self._services()
         for claim in claims:
             if claim.key not in services and self._is_stale(claim):
-                log.warning("freeing a service address that no Service has: %s", claim.key.decode())
+                log.warning(
+                    "releasing an allocated IP that no Service uses: %s", claim.key.decode()
+                )
                 await self._claims.storage.delete(claim.key, expected_revision=claim.mod_revision)
         claimed = {claim.key for claim in claims}
         for key, service in services.items():

@@ -20,7 +20,7 @@ RANGE = range(30000, 32768)
 ATTEMPTS = 16
 
 
-#: The bits before to the bits after.
+#: Maps the old bitmap of allocated ports to the new one.
 Change = Callable[[int], int]
 
 
@@ -52,14 +52,14 @@ class NodePorts:
                     raise PortTaken(port)
             for port in wanted:
                 used |= _bit(port)
-            drawn[:] = self._draw(used, count)
-            return _with(used, drawn)
+            drawn[:] = self._pick_free_ports(used, count)
+            return _with_ports(used, drawn)
 
         await self._change(change)
         return drawn
 
     async def release(self, ports: Iterable[int]) -> None:
-        gone = _with(0, ports)
+        gone = _with_ports(0, ports)
         if gone:
             await self._change(lambda used: used & ~gone)
 
@@ -69,9 +69,9 @@ class NodePorts:
 
     async def add(self, ports: Iterable[int]) -> None:
         """Mark ports as used, even if they are already."""
-        await self._change(lambda used: _with(used, ports))
+        await self._change(lambda used: _with_ports(used, ports))
 
-    def _draw(self, used: int, count: int) -> Sequence[int]:
+    def _pick_free_ports(self, used: int, count: int) -> Sequence[int]:
         if not count:
             return []
         free = [port for port in RANGE if not used & _bit(port)]
@@ -93,14 +93,14 @@ class NodePorts:
             if result.succeeded:
                 return
             current = result.current
-        raise errors.TooManyRequests("node ports are being handed out elsewhere, try again")
+        raise errors.TooManyRequests("conflict with a concurrent node port allocation, try again")
 
 
 def _bit(port: int) -> int:
     return 1 << (port - RANGE.start)
 
 
-def _with(used: int, ports: Iterable[int]) -> int:
+def _with_ports(used: int, ports: Iterable[int]) -> int:
     for port in ports:
         if port in RANGE:
             used |= _bit(port)

@@ -153,8 +153,8 @@ class ServiceAddresses:
             self._check_range(wanted, new)
         if dry_run:
             return Nothing()
-        address = wanted or await self._draw(new)
-        mine = not wanted or await self._take(wanted, new)
+        address = wanted or await self._allocate_any(new)
+        mine = not wanted or await self._allocate_requested(wanted, new)
         spec["clusterIP"], spec["clusterIPs"] = address, [address]
         return _Taken(self._claims, new, address if mine else "", had)
 
@@ -190,7 +190,7 @@ class ServiceAddresses:
                 f"The range of valid IPs is {self._range.network}",
             )
 
-    async def _take(self, address: str, service: Object) -> bool:
+    async def _allocate_requested(self, address: str, service: Object) -> bool:
         """Allocate a requested address. Returns False if this Service already holds it.
 
         Such an allocation comes from a concurrent create, or from one with an unknown outcome, so
@@ -205,7 +205,7 @@ class ServiceAddresses:
             )
         return claim is None
 
-    async def _draw(self, service: Object) -> str:
+    async def _allocate_any(self, service: Object) -> str:
         for address in self._candidates():
             if await self._claims.take(address, service) is None:
                 return address

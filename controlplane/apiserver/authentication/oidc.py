@@ -40,7 +40,7 @@ class OidcTokens:
             if source := oidc_claims.groups_source(claims, self._config):
                 claims[self._config.groups_claim] = await self._distributed_groups(*source)
         except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's password.
-            raise InvalidToken(f"oidc: verify token: the proxy answered {error.status}") from None
+            raise InvalidToken(f"oidc: verify token: the proxy returned {error.status}") from None
         except FAILURES as error:
             raise InvalidToken(f"oidc: verify token: {error}") from None
         return Authenticated(oidc_claims.user_of(claims, self._config, self._clock()), common)

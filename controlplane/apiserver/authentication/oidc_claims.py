@@ -47,7 +47,9 @@ def user_of(claims: Mapping[str, Any], config: OidcConfig, now: float) -> User:
             raise InvalidToken(f"oidc: required claim {claim} not present, or not {value}")
     name = claims.get(config.username_claim)
     if not isinstance(name, str) or not name:
-        raise InvalidToken(f'oidc: parse username claims "{config.username_claim}": not a name')
+        raise InvalidToken(
+            f'oidc: parse username claims "{config.username_claim}": empty or not a string'
+        )
     if config.username_claim == "email" and claims.get("email_verified", True) is not True:
         raise InvalidToken("oidc: email not verified")
     groups = _texts(claims.get(config.groups_claim)) if config.groups_claim else []

@@ -69,7 +69,7 @@ class ProviderKeys:
         url = self._issuer.rstrip("/") + DISCOVERY
         configuration = _object(await download(url, self._config), url)
         if configuration.get("issuer") != self._issuer:
-            raise ValueError(f"the provider calls itself {configuration.get('issuer')}")
+            raise ValueError(f"issuer mismatch: the provider reports {configuration.get('issuer')}")
         url = configuration.get("jwks_uri") or ""
         published = _object(await download(str(url), self._config), url).get("keys")
         if not isinstance(published, list):

@@ -28,7 +28,7 @@ def parse(text: str) -> dict[str, User]:
         if not token or not name:
             raise ValueError(f"line {number} has no {'user name' if token else 'token'}")
         if token in users:
-            raise ValueError(f"line {number} has a token that an earlier line has")
+            raise ValueError(f"line {number} repeats the token of an earlier line")
         groups = [group.strip() for group in rest[0].split(",") if group.strip()] if rest else []
         users[token] = User(name, (*groups, AUTHENTICATED), uid)
     return users

@@ -108,7 +108,7 @@ def _jwk(name: str, key: PublicKey) -> dict[str, Any]:
 def _private(pem: bytes) -> PrivateKey:
     key = serialization.load_pem_private_key(pem, password=None)
     if not isinstance(key, PrivateKey) or not _has_name(key):
-        raise ValueError("the key that signs tokens must be RSA, or of a NIST curve")
+        raise ValueError("the token signing key must be RSA, or ECDSA on a NIST curve")
     return key
 
 
@@ -117,7 +117,7 @@ def _public(pem: bytes) -> PublicKey:
         return _private(pem).public_key()
     key = serialization.load_pem_public_key(pem)
     if not isinstance(key, PublicKey) or not _has_name(key):
-        raise ValueError("a key that verifies tokens must be RSA, or of a NIST curve")
+        raise ValueError("a token verification key must be RSA, or ECDSA on a NIST curve")
     return key
 
 

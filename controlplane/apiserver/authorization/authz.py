@@ -16,7 +16,7 @@ _SAFE_IN_HTML = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 
 
 class Attributes(Struct, frozen=True):
-    """The attributes that an authoriser decides on."""
+    """The attributes that an authorizer decides on."""
 
     user: User
     verb: str
@@ -66,10 +66,10 @@ class Objects(Protocol):
 
 
 class AuthorizerChain:
-    """A union of authorisers: tried in order until one allows.
+    """A union of authorizers: tried in order until one allows.
 
     `system:masters` may do everything, regardless of them. A denial gives the reasons of all,
-    each with the name of its authoriser, as upstream does since 1.37.
+    each with the name of its authorizer, as upstream does since 1.37.
     """
 
     def __init__(self, authorizers: Mapping[str, Authorizer]) -> None:

@@ -48,7 +48,7 @@ USER = User("system:apiserver", (users.MASTERS, users.AUTHENTICATED))
 #: Brings the default roles and bindings up to date. Raises ApiError or StorageError.
 EnsurePolicy = Callable[[], Awaitable[None]]
 
-#: The stored object of that resource, namespace and name, as far as is known.
+#: Looks up the cached object by resource, namespace and name.
 Lookup = Callable[[Resource, str, str], KeyValue | None]
 
 
@@ -103,20 +103,20 @@ class Bootstrap:
         # The few small objects first: of servers that start together, only the one that creates
         # them goes on at once to the hundreds that follow.
         others_began = not any(map(self._is_missing, self._basics))
-        await self._try(self._ensure_basics)
+        await self._retry(self._ensure_basics)
         if others_began:
             self._new.give_way()
-        await self._try(self._ensure_policy)
+        await self._retry(self._ensure_policy)
         self.policy_done.set()
         while True:
-            await self._try(self.ensure)
+            await self._retry(self.ensure)
             self.done.set()
             if others_began:
                 self._new.give_way()
-            await self._try(self.ensure_others)
+            await self._retry(self.ensure_others)
             await asyncio.sleep(self._interval)
 
-    async def _try(self, ensure: Callable[[], Awaitable[None]]) -> None:
+    async def _retry(self, ensure: Callable[[], Awaitable[None]]) -> None:
         complaint = ""
         while True:
             try:
@@ -126,7 +126,7 @@ class Bootstrap:
             except (ApiError, StorageError) as error:
                 if str(error) != complaint:
                     complaint = str(error)
-                    log.info("the system's own objects cannot be made yet: %s", complaint)
+                    log.info("cannot create the system objects yet: %s", complaint)
                 await asyncio.sleep(self._backoff.next())
 
     async def ensure(self) -> None:
@@ -134,7 +134,7 @@ class Bootstrap:
         await self._ensure_basics()
         for each in self._objects:
             if each.awaited and each.allocates and self._is_missing(each):
-                await self._make_alone(each)
+                await self._create_one(each)
 
     async def _ensure_basics(self) -> None:
         await self._make(self._basics)
@@ -145,7 +145,7 @@ class Bootstrap:
         for each in others:
             if each.allocates and self._is_missing(each):
                 try:
-                    await self._make_alone(each)
+                    await self._create_one(each)
                 except (errors.Invalid, errors.Forbidden) as error:  # Its address may be taken.
                     log.warning("cannot create %s: %s", meta.key(each.obj), error)
             if each.keeps_data:
@@ -175,7 +175,7 @@ class Bootstrap:
             if await self._new.create(objects):
                 return
 
-    async def _make_alone(self, wanted: FirstObject) -> None:
+    async def _create_one(self, wanted: FirstObject) -> None:
         resource, namespace = self._catalogue.of(wanted.kind), meta.namespace(wanted.obj)
         obj, call = copy.deepcopy(wanted.obj), self._registry.call(USER)
         with contextlib.suppress(errors.AlreadyExists):

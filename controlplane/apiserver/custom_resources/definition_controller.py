@@ -102,13 +102,13 @@ class DefinitionController:
             try:
                 done = await work(name)
             except (errors.Conflict, StorageError, TimeoutError) as error:
-                log.info("%s has to wait: %s", name, error)
+                log.info("cannot sync CRD %s yet, will retry: %s", name, error)
             except ApiError as error:
-                log.error("%s cannot be brought up to date: %s", name, error)
+                log.error("cannot sync CRD %s: %s", name, error)
                 return
             except Exception:
                 # An invalid definition must not end the server.
-                log.exception("%s cannot be understood", name)
+                log.exception("cannot process CRD %s", name)
                 return
             if not done:
                 await asyncio.sleep(backoff.next())
@@ -138,7 +138,7 @@ class DefinitionController:
                 written = await self._registry.update(
                     self._definitions, "", name, change, call, subresource="status"
                 )
-                await self._reached(int(meta.resource_version(written)))
+                await self._wait_for_cache(int(meta.resource_version(written)))
         return True
 
     async def _clear(self, crd: Object) -> None:
@@ -155,7 +155,7 @@ class DefinitionController:
             if kv.mod_revision < found.create_revision:
                 await self._storage.delete(kv.key, expected_revision=kv.mod_revision)
 
-    async def _reached(self, revision: int) -> None:
+    async def _wait_for_cache(self, revision: int) -> None:
         async with asyncio.timeout(REFRESH_SECONDS):
             await self._cache.reached(revision)
 
@@ -188,10 +188,10 @@ class DefinitionController:
             if entries:
                 return False
         with contextlib.suppress(errors.NotFound):
-            await self._registry.update(self._definitions, "", name, _let_go, call)
+            await self._registry.update(self._definitions, "", name, _without_finalizer, call)
         return True
 
 
-def _let_go(crd: Object) -> Object:
+def _without_finalizer(crd: Object) -> Object:
     finalizers = [each for each in meta.finalizers(crd) if each != establishment.FINALIZER]
     return {**crd, "metadata": {**crd["metadata"], "finalizers": finalizers}}

@@ -23,7 +23,7 @@ NOTHING: Sequence[Resource] = ()
 BUILT_IN_GROUPS = frozenset(kind.group for kind in kinds.BUILT_IN)
 """The API groups in which a CRD can neither add nor replace kinds."""
 
-#: Called with the revision and the name of a definition that was written.
+#: Called with the revision and the name of a CRD that was written.
 OnWrite = Callable[[int, str], None]
 
 
@@ -62,19 +62,19 @@ class ServedDefinitions:
     def load(self, objects: Iterable[Object]) -> None:
         """Replace all known CRDs with these."""
         for name in tuple(self._served):
-            self._catalogue.replace(self._take(name).resources, ())
+            self._catalogue.replace(self._pop(name).resources, ())
         for crd in objects:
             self.put(crd)
 
     def put(self, obj: Object) -> None:
         """Serve the resources of a new or changed CRD."""
         name, revision = meta.name(obj), int(meta.resource_version(obj))
-        old = self._take(name)
+        old = self._pop(name)
         try:
             new = self._read(obj, revision, old)
         except Exception:
             # It costs only itself: this is called for every definition in the store.
-            log.exception("the definition %s cannot be understood, and is not served", name)
+            log.exception("cannot process CRD %s; it is not served", name)
             new = Served(revision)
         self._served[name] = new
         for accepted in new.names:
@@ -89,10 +89,10 @@ class ServedDefinitions:
 
     def remove(self, obj: Object) -> None:
         """Stop serving the resources of a deleted CRD."""
-        self._catalogue.replace(self._take(meta.name(obj)).resources, ())
+        self._catalogue.replace(self._pop(meta.name(obj)).resources, ())
         self._wake()
 
-    def _take(self, name: str) -> Served:
+    def _pop(self, name: str) -> Served:
         """Remove a CRD from all indexes, and return its last known state."""
         served = self._served.pop(name, Served(0))
         self._waiting.pop(name, None)

@@ -4,7 +4,7 @@
     /api /apis   as APIGroupDiscoveryList                       everything in two requests
 
 kubectl reads the aggregated form, most Python clients the legacy one; both are made from the
-records in the catalogue. Source: the Kubernetes document "API concepts: discovery", and the types
+records in the catalog. Source: the Kubernetes document "API concepts: discovery", and the types
 apidiscovery.k8s.io/v2 and meta/v1 APIResourceList.
 """
 

@@ -54,7 +54,7 @@ def _any(number: int) -> _Field:
     return lambda value: bytes_field(number, bytes_field(2, orjson.dumps(value)))
 
 
-def _anything(number: int) -> _Field:
+def _repeated_any(number: int) -> _Field:
     write = _any(number)
     return lambda values: b"".join(map(write, values))
 
@@ -83,7 +83,7 @@ def _schema(value: Object) -> bytes:
     return _message(value, _SCHEMA)
 
 
-def _schema_or_truth(value: Any) -> bytes:
+def _schema_or_boolean(value: Any) -> bytes:
     return number_field(2, value) if isinstance(value, bool) else bytes_field(1, _schema(value))
 
 
@@ -127,8 +127,8 @@ _SCHEMA: _Table = {
     "maxProperties": _integer(17),
     "minProperties": _integer(18),
     "required": _texts(19),
-    "enum": _anything(20),
-    "additionalProperties": _part(21, _schema_or_truth),
+    "enum": _repeated_any(20),
+    "additionalProperties": _part(21, _schema_or_boolean),
     "type": _part(22, _one_or_more(str.encode)),
     "items": _part(23, _one_or_more(_schema)),
     "allOf": _parts(24, _schema),

@@ -58,7 +58,7 @@ class Handle(Protocol):
     def __call__(self, request: ApiRequest, body: Body) -> Awaitable[ApiResponse]: ...
 
 
-#: Who is behind a client's certificate and the header `Authorization`. Raises ApiError.
+#: Authenticates a client certificate and an `Authorization` header. Raises ApiError.
 Authenticate = Callable[[Mapping[str, Any] | None, str], Awaitable[User]]
 
 

@@ -35,7 +35,7 @@ class InProcessTransport:
                 if response.stream is not None:
                     body = await self._read_whole(response.stream)
         except TimeoutError:
-            raise TransportError(f"no answer within {timeout:g} s") from None
+            raise TransportError(f"no response within {timeout:g} s") from None
         return HttpResponse(response.status, _headers(response), body)
 
     async def stream(self, request: HttpRequest, *, timeout: float) -> "InProcessStream":
@@ -43,7 +43,7 @@ class InProcessTransport:
             with self._deadlines.timeout(timeout):
                 response = await self._request(request)
         except TimeoutError:
-            raise TransportError(f"no answer within {timeout:g} s") from None
+            raise TransportError(f"no response within {timeout:g} s") from None
         pipe = Pipe()
         if response.stream is None:
             pipe.write(response.body)
@@ -104,7 +104,7 @@ async def _read(pipe: Pipe) -> AsyncIterator[bytes]:
     async for chunk in pipe.chunks():
         yield chunk
     if pipe.broken:
-        raise TransportError("the API server broke the connection off")
+        raise TransportError("the API server aborted the connection")
 
 
 def _headers(response: ApiResponse) -> dict[str, str]:

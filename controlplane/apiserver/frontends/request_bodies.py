@@ -101,10 +101,10 @@ class RequestBody:
             async with asyncio.timeout(self._idle_seconds):
                 return await content.readany()
         except TimeoutError:
-            text = f"no more of the body came within {self._idle_seconds:g} s"
+            text = f"the request body stalled for {self._idle_seconds:g} s"
             raise ApiError(text, code=408, reason="Timeout") from None
         except web.RequestPayloadError as error:
-            raise errors.BadRequest(f"the body of the request broke off: {error}") from error
+            raise errors.BadRequest(f"the request body ended early: {error}") from error
 
 
 def _check_encoding(encoding: str) -> None:

@@ -11,7 +11,7 @@ from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 from podling.kube.patches import json_patch, merge_patch, strategic_merge
 
-#: Server-side apply is no change of an old object alone, and goes its own way.
+#: Server-side apply is handled separately, because it needs more than the old object.
 SUPPORTED = (PatchType.JSON_PATCH, PatchType.MERGE, PatchType.STRATEGIC_MERGE)
 
 
@@ -47,12 +47,12 @@ def apply(kind: Kind, patch: Patch, doc: Object, type_name: str) -> Object:
     try:
         patched = _apply(patch, doc, type_name)
     except ValueError as error:
-        raise _does_not_fit(kind, doc, str(error)) from error
+        raise _patch_error(kind, doc, str(error)) from error
     written = orjson.dumps(patched)
     # One that has more already, from another server, can still be relieved of its finalizers.
     if strict_json.has_more_values(written) and len(written) > len(orjson.dumps(doc)):
         text = f"the object would have more than {strict_json.MAX_VALUES} values"
-        raise _does_not_fit(kind, doc, text)
+        raise _patch_error(kind, doc, text)
     result: Object = orjson.loads(written)
     return result
 
@@ -65,7 +65,7 @@ def _apply(patch: Patch, doc: Object, type_name: str) -> Object:
     return strategic_merge.apply(doc, patch.value, type_name)
 
 
-def _does_not_fit(kind: Kind, doc: Object, text: str) -> errors.ApiError:
+def _patch_error(kind: Kind, doc: Object, text: str) -> errors.ApiError:
     name = str((doc.get("metadata") or {}).get("name", ""))
     return errors.ApiError(
         f'the patch cannot be applied to {kind.resource} "{name}": {text}',

@@ -56,13 +56,13 @@ NAME_ATTEMPTS = 8
 
 _NO_HOOK = NoHook()
 
-#: The lease that a new or changed object of a kind dies with; 0 for none.
+#: Returns the store lease whose expiry deletes a written object of this kind; 0 for none.
 LeaseFor = Callable[[Kind], Awaitable[int]]
 
-#: The object as the watch cache has it, perhaps an older state and without its lease; or None.
+#: Looks up an object in the watch cache, possibly stale and without its lease; None if absent.
 CacheLookup = Callable[[Resource, str, str], KeyValue | None]
 
-#: The old object, which is its own, to the new one.
+#: Computes the new object from the old one, which it may modify.
 Change = Callable[[Object], Object]
 
 

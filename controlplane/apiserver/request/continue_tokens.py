@@ -43,9 +43,9 @@ def decode(token: str, prefix: bytes) -> Position:
     except (ValueError, binascii.Error, KeyError, TypeError) as error:
         raise errors.BadRequest(f"continue key is not valid: {error}") from error
     if version != VERSION or type(revision) is not int or type(start) is not str:
-        raise errors.BadRequest("continue key is not valid: not one of this server's")
+        raise errors.BadRequest("continue key is not valid: unknown format")
     if revision == 0 or revision < INCONSISTENT or ".." in start.split("/"):
-        raise errors.BadRequest("continue key is not valid: its position cannot be")
+        raise errors.BadRequest("continue key is not valid: invalid revision or start key")
     return Position(revision, prefix + start.encode())
 
 

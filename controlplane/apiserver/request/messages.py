@@ -69,7 +69,7 @@ class Sink(Protocol):
         """Abort the connection, so that the client knows that the response is incomplete."""
 
 
-#: Writes a body into a sink and returns when it is complete. It is cancelled when the peer goes.
+#: Writes a whole response body into a sink. It is canceled when the client disconnects.
 Stream = Callable[[Sink], Awaitable[None]]
 
 #: Uses a connection that was upgraded to another protocol, and closes it.

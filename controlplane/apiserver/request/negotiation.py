@@ -37,7 +37,7 @@ class Shape(Enum):
     DISCOVERY = "APIGroupDiscoveryList"
 
 
-#: Versions of the group in which a transformation may be requested.
+#: The API versions in which a client may request a transformed response.
 _SHAPE_VERSIONS = {
     Shape.TABLE: (META_GROUP, ("v1", "v1beta1")),
     Shape.PARTIAL: (META_GROUP, ("v1", "v1beta1")),

@@ -12,8 +12,8 @@ Everything else is a non-resource path: `/version`, `/apis/apps/v1`, `/openapi/v
 Source: k8s.io/apiserver `RequestInfoFactory`; the table of verbs is in the Kubernetes document
 "Authorization: determine the request verb".
 
-Parsing never fails, since authorisation comes before existence: a route may name a resource that
-is not served. `require_served` is what refuses it, after the authoriser agreed.
+Parsing never fails, since authorization comes before existence: a route may name a resource that
+is not served. `require_served` is what refuses it, after the authorizer agreed.
 """
 
 from collections.abc import Mapping
@@ -35,9 +35,9 @@ _VERBS = {
     "DELETE": "delete",
 }
 
-#: What follows `/namespaces/NAME/` and is a part of the namespace itself, not a resource in it.
+#: Path segments after `/namespaces/NAME/` that name a subresource of the Namespace itself.
 _NAMESPACE_SUBRESOURCES = frozenset({"status", "finalize"})
-#: Verbs that a selector confines. With any other, it must not count for authorisation.
+#: The verbs that a selector restricts. For other verbs, authorization must ignore selectors.
 _SELECTING = frozenset({"list", "watch", "deletecollection"})
 _SELECTOR_MAX = 1024
 """The longest field selector that is parsed for an object name before authorization."""

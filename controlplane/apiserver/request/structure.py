@@ -27,7 +27,7 @@ class Undecodable(errors.BadRequest):
         )
 
 
-#: Brings an object, in place, into the form that is stored, and says what was wrong with it.
+#: Normalizes an object in place to its stored form, and returns the problems found.
 Check = Callable[[Object], Findings]
 
 

@@ -80,7 +80,10 @@ def built_in(config: StrategyConfig) -> list[Resource]:
     }
     for name, (stored, to_first, to_second) in SECOND_VERSIONS.items():
         second = resources[name]
-        to_stored, from_stored = _filling(resources[stored], to_first), _filling(second, to_second)
+        to_stored, from_stored = (
+            _with_zero_values(resources[stored], to_first),
+            _with_zero_values(second, to_second),
+        )
         first_schema, second_schema = _schemas(resources[stored], second, to_stored, from_stored)
         first = resources[stored] = replace(
             resources[stored],
@@ -111,7 +114,7 @@ def unstored(handled: Collection[Kind]) -> list[Resource]:
     return named + [resource for resource in measured() if resource.kind in handled]
 
 
-def _filling(target: Resource, convert: Convert) -> Convert:
+def _with_zero_values(target: Resource, convert: Convert) -> Convert:
     """Wrap a conversion so that its results have exactly the zero values of the `target`
     version.
     """

@@ -36,7 +36,7 @@ from podling.kube.patches.field_sets import field_set
 from podling.kube.patches.granular import Schema
 from podling.kube.schema import Findings
 
-#: These objects in a version; another server is waited for. Raises errors.InternalError.
+#: Converts objects to a version, blocking on a webhook. Raises errors.InternalError.
 Convert = Callable[[Sequence[Object], str], list[Object]]
 
 PATCH_TYPES = (PatchType.JSON_PATCH, PatchType.MERGE, PatchType.APPLY)

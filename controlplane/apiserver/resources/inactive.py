@@ -23,7 +23,7 @@ REASONS: Final[Mapping[Kind, str]] = {
     kinds.MUTATING_ADMISSION_POLICY: _NO_POLICIES,
     kinds.MUTATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
     kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
-    kinds.NETWORK_POLICY: "traffic between pods of one machine is not filtered",
+    kinds.NETWORK_POLICY: "traffic between pods is not filtered",
     kinds.PRIORITY_LEVEL_CONFIGURATION: _NO_QUEUES,
     kinds.SERVICE_CIDR: "Services get their addresses from the range that the cluster began with",
     kinds.STORAGE_VERSION_MIGRATION: "stored objects are rewritten when they change",

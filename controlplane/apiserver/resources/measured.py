@@ -53,9 +53,9 @@ def _cells(obj: Object, now: float) -> list[Any]:
 _PRINTER = Printer(
     (
         NAME,
-        text("cpu", "Cores in use, on average over the window."),
-        text("memory", "Bytes that cannot be taken back."),
-        text("Window", "The time that was measured."),
+        text("cpu", "CPU usage in cores, averaged over the window."),
+        text("memory", "Memory working set in bytes."),
+        text("Window", "The interval over which usage was measured."),
     ),
     _cells,
 )

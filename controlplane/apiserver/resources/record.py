@@ -51,7 +51,7 @@ class Names:
     """The categories that include the resource, such as `all` for `kubectl get all`."""
 
 
-#: (new, old or None at the creation), both as they are stored -> what is wrong with the new one.
+#: Validates (new object, old object or None on create), both in their stored form.
 VersionRules = Callable[[Object, Object | None], list[FieldError]]
 
 

@@ -9,7 +9,7 @@ from podling.kube.custom import conversion
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
-#: `clientConfig` and review -> the answer. It is waited for. Raises WebhookError.
+#: Posts a review to a `clientConfig` and blocks for the response. Raises WebhookError.
 CallWebhook = Callable[[Mapping[str, Any], Object], Any]
 
 

@@ -168,13 +168,13 @@ class RestObjects:
             StoredFrames(form) if waits else form,
         )
         if waits:
-            judge = await self._judge(request, list_options(query))
+            judge = await self._converted_filter(request, list_options(query))
             stream = ConvertedWatch(stream, form, self._heavy, judge).write
         return ApiResponse(
             200, content_type=request.form.accepted.stream_type, stream=stream, web_socket=True
         )
 
-    async def _judge(self, request: ObjectRequest, options: ListOptions) -> Judge | None:
+    async def _converted_filter(self, request: ObjectRequest, options: ListOptions) -> Judge | None:
         """Return the filter for a watch whose field selector needs webhook conversion, or None."""
         resource, namespace = request.resource, request.namespace
         selector = (await self._lists.select(resource, namespace, options)).converted
@@ -234,7 +234,7 @@ class RestObjects:
         except errors.NotFound:
             if subresource or not creates:
                 raise
-        # So far the request is authorised only to update or to patch.
+        # So far the request is authorized only to update or to patch.
         creation = replace(request.route, verb="create")
         await self._access.authorize(routes.attributes(call.user, creation))
         call.replaces = None

@@ -178,4 +178,6 @@ def _timed_out(verb: str, seconds: float) -> ApiError:
     text = f"request did not complete within {seconds:g} s"
     if verb in READING:
         return errors.Timeout(text, retry_after=1)
-    return errors.Timeout(f"{text}; its outcome is unknown, it may have happened or may still")
+    return errors.Timeout(
+        f"{text}; its outcome is unknown: it may have taken effect, or may do so later"
+    )

@@ -51,10 +51,10 @@ _QUICKER = (errors.Conflict, errors.AlreadyExists, errors.NotFound)
 """The errors of a write that lost to a concurrent one."""
 
 
-#: Whether an object of this name and these labels must be looked at.
+#: Returns whether the reconciler manages an object with this name and these labels.
 Concerns = Callable[[str, Mapping[str, str]], bool]
 
-#: What to write if these servers live and these objects are there.
+#: Plans the writes, given the live API servers and the existing objects.
 Plan = Callable[[Collection[Endpoint], Iterable[Object]], list[Write]]
 
 
@@ -147,9 +147,9 @@ class EndpointReconciler:
         """Stop, and withdraw this server's endpoint. Safe to call without `start`."""
         began = bool(self._tasks)
         await self._tasks.close()
-        if began and (why := await _try(self.withdraw, self._timings.withdrawal)):
+        if began and (why := await _attempt(self.withdraw, self._timings.withdrawal)):
             log.info(
-                "%s will be an address of the API until its lease ends, in %d s at most: %s",
+                "cannot remove API endpoint %s; its lease expires within %d s: %s",
                 self._own.endpoint, self._timings.length, why,
             )  # fmt: skip
 
@@ -174,15 +174,15 @@ class EndpointReconciler:
     async def _run(self) -> None:
         failures = 0
         while True:
-            why = await _try(self.announce, TRY_SECONDS)
+            why = await _attempt(self.announce, TRY_SECONDS)
             if not self.tried.is_set():
                 self.tried.set()
                 await asyncio.sleep(LATER_SECONDS)
-            why = why or await _try(self.report, TRY_SECONDS)
+            why = why or await _attempt(self.report, TRY_SECONDS)
             if why:
                 failures += 1
                 if failures == FAILURES_LOGGED:
-                    log.warning("the addresses of the API servers are not up to date: %s", why)
+                    log.warning("cannot update the endpoints of the kubernetes Service: %s", why)
                 await asyncio.sleep(self._backoff.next())
             else:
                 failures = 0
@@ -193,18 +193,18 @@ class EndpointReconciler:
     async def _reconcile(self, published: Sequence[PublishedKind], surely: Set[Endpoint]) -> None:
         for _ in range(ATTEMPTS):
             found = [each.read() for each in published]
-            living = surely | await self._living()
+            living = surely | await self._live_endpoints()
             try:
                 for each, objects in zip(published, found, strict=True):
                     for write in each.plan(living, objects):
                         await each.write(write)
                 return
             except _QUICKER as error:
-                log.debug("looking at the addresses again: %s", error)
+                log.debug("endpoints changed concurrently, retrying: %s", error)
                 await self._cache.refresh(TRY_SECONDS)
         raise errors.Conflict(kind=ENDPOINT_SLICE, name=slice_plan.SERVICE)
 
-    async def _living(self) -> set[Endpoint]:
+    async def _live_endpoints(self) -> set[Endpoint]:
         found = (await self._storage.list(lease_keys.PREFIX, lease_keys.END)).kvs
         servers = {
             kv: endpoint
@@ -213,7 +213,7 @@ class EndpointReconciler:
         }
         for kv in self._stale_leases.look(servers, asyncio.get_running_loop().time()):
             log.warning(
-                "removing %s: it is not renewed, and its lease does not expire",
+                "removing stale API endpoint %s: its lease is neither renewed nor expiring",
                 kv.key.decode(),
             )
             await self._storage.delete(kv.key, expected_revision=kv.mod_revision)
@@ -221,11 +221,11 @@ class EndpointReconciler:
         return set(servers.values())
 
 
-async def _try(work: Callable[[], Awaitable[None]], seconds: float) -> str:
+async def _attempt(work: Callable[[], Awaitable[None]], seconds: float) -> str:
     """Run `work` with a timeout. Returns the reason for its failure, or "" on success."""
     try:
         async with asyncio.timeout(seconds):
             await work()
     except (ApiError, StorageError, TimeoutError) as error:
-        return str(error) or f"no answer within {seconds:g} s"
+        return str(error) or f"no response within {seconds:g} s"
     return ""

@@ -54,7 +54,7 @@ class OwnLease:
                 self._revision = result.revision
                 return
             self._revision = result.current.mod_revision if result.current else 0
-        raise Unavailable(f"another API server says that it is {self.endpoint}, too")
+        raise Unavailable(f"another API server also advertises {self.endpoint}")
 
     async def remove(self) -> None:
         """Remove the key, unless it has expired or another process has taken it over."""

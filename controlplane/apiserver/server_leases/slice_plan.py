@@ -68,9 +68,9 @@ def plan(living: Collection[Endpoint], slices: Iterable[Object]) -> list[Write]:
     wanted = _wanted(living, now.get(SERVICE))
     writes: list[Write] = []
     for name, obj in wanted.items():
-        writes += _to_have(obj, now.get(name))
+        writes += _writes_for(obj, now.get(name))
     writes += [
-        Remove(obj) for name, obj in now.items() if _is_of_service(obj) and name not in wanted
+        Remove(obj) for name, obj in now.items() if _has_service_label(obj) and name not in wanted
     ]
     return writes
 
@@ -91,13 +91,13 @@ def _wanted(living: Collection[Endpoint], first: Object | None) -> dict[str, Obj
     }
 
 
-def _to_have(wanted: Object, now: Object | None) -> Iterator[Write]:
+def _writes_for(wanted: Object, now: Object | None) -> Iterator[Write]:
     if now is None:
         yield Create(wanted)
     elif now.get("addressType") != wanted["addressType"]:  # which cannot be changed
         yield Remove(now)
         yield Create(wanted)
-    elif not _says(now, wanted):
+    elif not _matches_wanted(now, wanted):
         labels = {**meta.labels(now), SERVICE_NAME_LABEL: SERVICE}
         yield Replace(
             {
@@ -109,12 +109,12 @@ def _to_have(wanted: Object, now: Object | None) -> Iterator[Write]:
         )
 
 
-def _says(now: Object, wanted: Object) -> bool:
+def _matches_wanted(now: Object, wanted: Object) -> bool:
     same = [(now.get(name) or []) == (wanted[name] or []) for name in ("endpoints", "ports")]
-    return all(same) and _is_of_service(now)
+    return all(same) and _has_service_label(now)
 
 
-def _is_of_service(obj: Object) -> bool:
+def _has_service_label(obj: Object) -> bool:
     return meta.labels(obj).get(SERVICE_NAME_LABEL) == SERVICE
 
 

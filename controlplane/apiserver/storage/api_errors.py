@@ -24,7 +24,7 @@ def to_api_error(error: storage.StorageError) -> ApiError:
             )
         case storage.TooLarge():
             return ApiError(
-                f"the object is larger than the store takes ({error})",
+                f"the object exceeds the store's size limit ({error})",
                 code=413,
                 reason="RequestEntityTooLarge",
             )
@@ -35,7 +35,7 @@ def to_api_error(error: storage.StorageError) -> ApiError:
             )
         case storage.NoSpace():
             return ApiError(
-                f"the store is full and takes no writes until space is made ({error})",
+                f"the store is full and rejects writes until space is freed ({error})",
                 code=507,
                 reason="InsufficientStorage",
             )

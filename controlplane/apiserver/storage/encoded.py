@@ -28,7 +28,7 @@ _NO_LABELS: Mapping[str, str] = {}
 _TEXTS = frozenset((str,))
 
 
-#: Brings an object that was read, in place, up to its schema, and sets its apiVersion.
+#: Normalizes a stored object in place to its schema, and sets its apiVersion.
 Restore = Callable[[Object], None]
 
 
@@ -108,7 +108,7 @@ def load(kind: Kind, kv: KeyValue, restore: Restore | None = None) -> Object:
     try:
         restore(obj)
     except Exception as error:
-        text = f"{kv.key.decode(errors='replace')} cannot be brought up to its schema: {error!r}"
+        text = f"{kv.key.decode(errors='replace')} cannot be converted to its schema: {error!r}"
         raise Undecodable(text) from error
     return obj
 

@@ -39,7 +39,7 @@ unanswered write must not be repeated.
 
 NO_ANSWER = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
-#: What grpc says where a request found no connection to go out by.
+#: The texts of gRPC errors for a request that was never sent, for lack of a connection.
 NEVER_LEFT = ("failed to connect to all addresses", "connections to all backends failing")
 
 
@@ -132,7 +132,7 @@ class EtcdEndpoints:
             try:
                 return await self._call_one(member, rpc)
             except grpc.aio.AioRpcError as error:
-                if not _never_left(error):
+                if not _was_never_sent(error):
                     raise
         return await self._call_one(last, rpc)
 
@@ -159,5 +159,5 @@ class EtcdEndpoints:
             raise
 
 
-def _never_left(error: grpc.aio.AioRpcError) -> bool:
+def _was_never_sent(error: grpc.aio.AioRpcError) -> bool:
     return any(text in (error.details() or "") for text in NEVER_LEFT)

@@ -27,9 +27,9 @@ _BY_TEXT: tuple[tuple[str, type[StorageError]], ...] = (
 )
 COMPACTED = "mvcc: required revision has been compacted"
 _MEANT: tuple[tuple[str, str], ...] = (
-    ("Unwrap failed", "it ended TLS: an etcd does that where it requires a client certificate"),
-    ("CERTIFICATE_VERIFY_FAILED", "the authority that is trusted has not signed its certificate"),
-    ("WRONG_VERSION_NUMBER", "it does not speak TLS: its URL is http, not https"),
+    ("Unwrap failed", "etcd closed the TLS connection; it may require a client certificate"),
+    ("CERTIFICATE_VERIFY_FAILED", "etcd's certificate is not signed by the trusted CA"),
+    ("WRONG_VERSION_NUMBER", "etcd does not speak TLS: use an http URL, not https"),
 )
 """Error texts of the TLS library, each with its most likely cause."""
 _UNANSWERED = (

@@ -241,12 +241,12 @@ class EtcdWatch:
             async with self._sending:
                 await self._call.write(request)
         except grpc.aio.AioRpcError as error:
-            raise Unavailable(f"the watch is over: {error.details()}") from error
+            raise Unavailable(f"the watch ended: {error.details()}") from error
         except asyncio.InvalidStateError as error:
-            raise Unavailable(f"the watch is over: {error}") from error
+            raise Unavailable(f"the watch ended: {error}") from error
         except asyncio.CancelledError:
             if self._was_closed():
-                raise Unavailable("the watch is over: it was closed") from None
+                raise Unavailable("the watch was closed") from None
             raise
 
     async def created(self) -> None:

@@ -248,12 +248,12 @@ def _validate_response(limited: Object, path: str) -> list[FieldError]:
     return errors
 
 
-def _natural(found: int, path: str) -> list[FieldError]:
+def _validate_non_negative(found: int, path: str) -> list[FieldError]:
     return [] if found >= 0 else [FieldError.invalid(path, found, "must be a non-negative integer")]
 
 
 _SHARES = (
-    value("nominalConcurrencyShares", _natural),
+    value("nominalConcurrencyShares", _validate_non_negative),
     value("lendablePercent", between(0, 100, "must be between 0 and 100, inclusive")),
 )
 
@@ -284,7 +284,7 @@ class PriorityLevelConfigurationStrategy(DeclaredStrategy):
             under(
                 "limited",
                 *_SHARES,
-                value("borrowingLimitPercent", _natural),
+                value("borrowingLimitPercent", _validate_non_negative),
                 _validate_response,
             ),
         ),

@@ -28,19 +28,19 @@ def human_duration(seconds: float) -> str:
     if whole < 2 * _MINUTE:
         return f"{whole}s"
     if whole < 10 * _MINUTE:
-        return _two(whole, _MINUTE, "m", 1, "s")
+        return _two_units(whole, _MINUTE, "m", 1, "s")
     if whole < 3 * _HOUR:
         return f"{whole // _MINUTE}m"
     if whole < 8 * _HOUR:
-        return _two(whole, _HOUR, "h", _MINUTE, "m")
+        return _two_units(whole, _HOUR, "h", _MINUTE, "m")
     if whole < 2 * _DAY:
         return f"{whole // _HOUR}h"
     if whole < 8 * _DAY:
-        return _two(whole, _DAY, "d", _HOUR, "h")
+        return _two_units(whole, _DAY, "d", _HOUR, "h")
     if whole < 2 * _YEAR:
         return f"{whole // _DAY}d"
     if whole < 8 * _YEAR:
-        return _two(whole, _YEAR, "y", _DAY, "d")
+        return _two_units(whole, _YEAR, "y", _DAY, "d")
     return f"{whole // _YEAR}y"
 
 
@@ -56,6 +56,6 @@ def age(obj: Mapping[str, Any], now: float) -> str:
     return since(meta.metadata(obj).get("creationTimestamp"), now)
 
 
-def _two(whole: int, large: int, large_sign: str, small: int, small_sign: str) -> str:
+def _two_units(whole: int, large: int, large_sign: str, small: int, small_sign: str) -> str:
     rest = whole % large // small
     return f"{whole // large}{large_sign}" + (f"{rest}{small_sign}" if rest else "")

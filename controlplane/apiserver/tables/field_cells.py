@@ -16,7 +16,7 @@ UNSET = "<unset>"
 
 #: The content of a cell, made from the object.
 Cell = Callable[[Object], Any]
-#: A column with the dotted path of a field or with what makes its cells; or NAME or AGE.
+#: A column with a dotted field path or a cell function; or NAME or AGE.
 Shown = Column | tuple[Column, str | Cell]
 
 
@@ -44,14 +44,14 @@ def joined(path: str, absent: str = "") -> Cell:
 
 def fields(*shown: Shown) -> Printer:
     """A printer with these columns."""
-    makers = [_maker(each) for each in shown]
+    makers = [_cell_function(each) for each in shown]
     return Printer(
         columns=tuple(each if isinstance(each, Column) else each[0] for each in shown),
         cells=lambda obj, now: [make(obj, now) for make in makers],
     )
 
 
-def _maker(shown: Shown) -> Callable[[Object, float], Any]:
+def _cell_function(shown: Shown) -> Callable[[Object, float], Any]:
     if shown == NAME:
         return lambda obj, now: meta.name(obj)
     if shown == AGE:

@@ -8,7 +8,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 NONE = "<none>"
-#: Ports or addresses of a slice that are spelt out.
+#: The number of ports or addresses of an EndpointSlice that a table cell lists.
 _SHOWN = 3
 
 
@@ -56,13 +56,13 @@ def _endpoint_slice(obj: Object, now: float) -> list[Any]:
     return [
         meta.name(obj),
         obj.get("addressType", ""),
-        _some_of(ports),
-        _some_of(addresses),
+        _truncated_list(ports),
+        _truncated_list(addresses),
         ages.age(obj, now),
     ]
 
 
-def _some_of(values: list[str]) -> str:
+def _truncated_list(values: list[str]) -> str:
     shown = ",".join(values[:_SHOWN]) or "<unset>"
     rest = len(values) - _SHOWN
     return f"{shown} + {rest} more..." if rest > 0 else shown

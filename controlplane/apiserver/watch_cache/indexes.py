@@ -67,5 +67,5 @@ def _put(index: Index, entry: Encoded) -> None:
     try:
         index.put(obj)
     except (AttributeError, KeyError, TypeError, ValueError):
-        log.exception("%s is treated as deleted", entry.key.decode(errors="replace"))
+        log.exception("cannot index %s; treating it as deleted", entry.key.decode(errors="replace"))
         index.remove(obj)

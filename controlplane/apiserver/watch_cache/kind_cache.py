@@ -25,7 +25,7 @@ from podling.kube.objects.label_selectors import LabelSelector
 
 log = logging.getLogger(__name__)
 
-#: An object of the store, encoded already or not.
+#: A stored object, either encoded or decoded.
 Stored = KeyValue | Encoded
 NOTHING: Mapping[bytes, Stored] = {}
 KEPT_EVENTS, KEPT_BYTES = 100, 256 << 10
@@ -262,7 +262,7 @@ class KindCache:
         try:
             entry = encode(self.resource, kv)
         except encoded.Undecodable as error:
-            log.error("passing over an object that cannot be read: %s", error)
+            log.error("skipping an object that cannot be read: %s", error)
             self._keys.remove(key)
             return
         self._entries[key] = entry

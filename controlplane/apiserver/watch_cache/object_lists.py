@@ -79,7 +79,7 @@ class ObjectLists:
         page = await self._page(resource, selection, options)
         if selection.converted.requirements:
             page = await self._select_converted(resource, selection, page)
-        return _cut(page, selection, bytes_max) if bytes_max else page
+        return _truncate_page(page, selection, bytes_max) if bytes_max else page
 
     async def _select_converted(self, resource: Resource, selection: Selection, page: Page) -> Page:
         """Filter a page by fields that need webhook conversion; it may end up below the limit."""
@@ -245,7 +245,7 @@ def _fields_of(resource: Resource, entries: Iterable[Encoded]) -> list[Mapping[s
     return [resource.selectable.values(obj) for obj in objects]
 
 
-def _cut(page: Page, selection: Selection, bytes_max: int) -> Page:
+def _truncate_page(page: Page, selection: Selection, bytes_max: int) -> Page:
     size = 0
     for number, entry in enumerate(page.entries[:-1], 1):
         size += len(entry.value)

@@ -129,7 +129,7 @@ class WatchCache:
             raise NotLoaded("the store has not been read yet")
         cache = self._caches.get(resource.storage_prefix.encode())
         if cache is None:
-            raise NotLoaded(f"{resource.kind.resource} are served no more")
+            raise NotLoaded(f"{resource.kind.resource} are no longer served")
         return cache
 
     def holds(self, storage_prefix: str) -> bool:
@@ -255,15 +255,15 @@ class WatchCache:
                 self.loaded.clear()
                 self._end_watches(End.EXPIRED)
             except StorageError as error:
-                self._complain(str(error))
+                self._log_watch_failure(str(error))
             await asyncio.sleep(self._backoff.next())
 
-    def _complain(self, text: str) -> None:
+    def _log_watch_failure(self, text: str) -> None:
         """Log a failure to watch the store; a repeat of the same one is logged at debug level."""
         level = logging.DEBUG if text == self._complaint else logging.WARNING
         self._complaint = text
         if self.revision:
-            log.log(level, "the store was lost at revision %d: %s", self.revision, text)
+            log.log(level, "lost the watch on the store at revision %d: %s", self.revision, text)
         else:
             log.log(level, "the store cannot be read yet: %s", text)
 
@@ -298,15 +298,15 @@ class WatchCache:
         self._watch = await self._storage.watch(START, END, after_revision=self.revision)
         try:
             async for batch in self._watch:
-                await self._take(batch)
+                await self._apply_batch(batch)
                 self._backoff.reset()
                 self._complaint = ""
         finally:
             watch, self._watch = self._watch, None
             await watch.close()
-        raise Unavailable("the store closed it")
+        raise Unavailable("the store closed the watch")
 
-    async def _take(self, batch: WatchBatch) -> None:
+    async def _apply_batch(self, batch: WatchBatch) -> None:
         loop = asyncio.get_running_loop()
         turn_ends = loop.time() + SLICE
         taken = self.revision
@@ -373,7 +373,7 @@ class WatchCache:
         try:
             await watch.request_progress()
         except StorageError as error:
-            log.debug("no progress report: %s", error)
+            log.debug("cannot request watch progress: %s", error)
 
 
 def _custom_prefix(key: bytes) -> bytes:
@@ -385,6 +385,6 @@ def _readable(resource: Resource, kvs: Iterable[KeyValue]) -> Iterator[Encoded]:
     """Yield cache entries for stored values, logging and skipping undecodable ones."""
     for entry in encode_all(resource, kvs):
         if isinstance(entry, Undecodable):
-            log.error("passing over an object that cannot be read: %s", entry)
+            log.error("skipping an object that cannot be read: %s", entry)
         else:
             yield entry

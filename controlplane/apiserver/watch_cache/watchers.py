@@ -24,9 +24,9 @@ class End(Enum):
     """The reason why a watch ends before its timeout."""
 
     EXPIRED = "the cache was reloaded, events may have been missed"
-    REDEFINED = "the definition of the kind has changed"
-    SLOW = "the client did not take what it was sent"
-    STOPPING = "the server stops"
+    REDEFINED = "the CRD has changed"
+    SLOW = "the client reads too slowly"
+    STOPPING = "the server is stopping"
 
 
 class WatchFormat(FrameFormat, Protocol):
@@ -128,7 +128,7 @@ class Watcher:
         await self._over.wait()
 
 
-#: Watchers by their selection, in the order in which they came.
+#: Watchers grouped by their selection, in the order in which they were added.
 Groups = dict[Selection, dict[Watcher, None]]
 
 
@@ -193,5 +193,5 @@ def _offer(groups: Groups, change: Change) -> None:
             try:
                 watcher.offer(change, seen_as)
             except Exception:
-                log.exception("a watch ends at revision %d", change.revision)
+                log.exception("cannot deliver revision %d; ending the watch", change.revision)
                 watcher.end(End.EXPIRED)

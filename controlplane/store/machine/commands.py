@@ -11,7 +11,7 @@
     REVOKE    = id:i64
     RENEW     = id:i64
     UPGRADE   = cluster_version:i64
-    later     = as `flat_commands` describes      since version 2
+    flat      = as `flat_commands` describes      since version 2
 
     compare   = target:u8 result:u8 key:bytes range_end:bytes operand
     operand   = bytes if the target is VALUE, else i64

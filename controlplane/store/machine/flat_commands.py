@@ -1,6 +1,6 @@
 """Encodes the commands added in version 2: authentication, alarms and the expiry of leases.
 
-    later     = kind:u8 field*                 the request's fields in their order
+    flat      = kind:u8 field*                 the request's fields in their order
     field     = i72 | length:u32 data          by its type; text is UTF-8
     ON_BEHALF = kind:u8 auth_revision:i72 user:(length:u32 data) operation
 

@@ -57,8 +57,8 @@ def container(
         image=cri.ImageSpec(
             image=spec.get("image", ""), user_specified_image=spec.get("image", "")
         ),
-        command=_words(spec.get("command"), environment),
-        args=_words(spec.get("args"), environment),
+        command=_expand_arguments(spec.get("command"), environment),
+        args=_expand_arguments(spec.get("args"), environment),
         working_dir=spec.get("workingDir", ""),
         envs=[cri.KeyValue(key=key, value=_bytes(text)) for key, text in environment.items()],
         mounts=mounts,
@@ -81,7 +81,7 @@ def container(
     return config
 
 
-def _words(words: Sequence[str] | None, environment: Mapping[str, str]) -> list[bytes]:
+def _expand_arguments(words: Sequence[str] | None, environment: Mapping[str, str]) -> list[bytes]:
     return [_bytes(expansion.expand(word, environment)) for word in words or ()]
 
 

@@ -17,9 +17,9 @@ Row = tuple[Feature, str, object]
 
 def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
     """Return the pod's fields that are ignored at an isolation level lacking these features."""
-    rows = list(_pod_wishes(pod))
+    rows = list(_pod_features(pod))
     for spec in pod_spec.all_containers(pod):
-        rows += _container_wishes(pod, spec)
+        rows += _container_features(pod, spec)
     devices = ["resourceClaims"] if pod["spec"].get("resourceClaims") else []  # no DRA drivers
     return _unsupported(rows, lacking) + devices
 
@@ -60,7 +60,7 @@ def message(fields: list[str], handler: str) -> str:
     return f"this node cannot apply{level}: {', '.join(fields)}"
 
 
-def _pod_wishes(pod: Object) -> Iterator[Row]:
+def _pod_features(pod: Object) -> Iterator[Row]:
     spec = pod["spec"]
     context = spec.get("securityContext") or {}
     for name in ("hostname", "hostnameOverride", "setHostnameAsFQDN", "hostAliases", "dnsConfig"):
@@ -75,7 +75,7 @@ def _pod_wishes(pod: Object) -> Iterator[Row]:
         yield sysctl_feature(sysctl["name"]), f"sysctl {sysctl['name']}", True
 
 
-def _container_wishes(pod: Object, spec: Object) -> Iterator[Row]:
+def _container_features(pod: Object, spec: Object) -> Iterator[Row]:
     context = security_context.effective(pod, spec)
     for name in ("runAsUser", "runAsGroup"):
         yield Feature.USER_IDS, name, context.get(name) is not None
@@ -85,7 +85,7 @@ def _container_wishes(pod: Object, spec: Object) -> Iterator[Row]:
     confined = _profile(context, "appArmor") == "RuntimeDefault"
     yield Feature.SECURITY_MODULES, "appArmorProfile", confined
     for port in () if pod_spec.uses_host_network(pod) else spec.get("ports") or ():
-        own = f"containerPort {port['containerPort']} of its own (bind $POD_IP, not 0.0.0.0)"
+        own = f"a private containerPort {port['containerPort']} (bind $POD_IP, not 0.0.0.0)"
         yield Feature.OWN_PORTS, own, True
         yield (
             Feature.SCTP,

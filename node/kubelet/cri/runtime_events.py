@@ -78,7 +78,7 @@ class RuntimeEvents:
                             self._changed(event.snapshot.uid)
             except RuntimeCallError as error:
                 if not error.unimplemented:
-                    log.warning("the runtime's events ended: %s", error)
+                    log.warning("the runtime's event stream ended: %s", error)
                     await asyncio.sleep(self._backoff.next())
                     continue
             await self._poll()

@@ -59,7 +59,7 @@ class EvictionManager:
                 if self.conditions != before:
                     changed()
                 if not await self._enforce_limits() and shortages:
-                    await self._relieve(shortages)
+                    await self._relieve_pressure(shortages)
             except (OSError, RuntimeCallError) as error:
                 log.warning("cannot check for evictions: %s", error)
             await asyncio.sleep(self._config.eviction.interval)
@@ -90,7 +90,7 @@ class EvictionManager:
         ]
         return bool(await asyncio.gather(*evictions))
 
-    async def _relieve(self, shortages: list[Shortage]) -> None:
+    async def _relieve_pressure(self, shortages: list[Shortage]) -> None:
         pods, name = self._pods.active(), self._config.node_name
         # kubectl finds a node's Events by its name in place of the uid, too.
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "uid": name}}

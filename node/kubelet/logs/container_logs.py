@@ -86,7 +86,7 @@ class ContainerLogs:
         what = f'container "{container}" in pod "{name}"'
         if previous:
             old = runtime.previous(container) if runtime is not None else None
-            if newest is not None and newest.ended and _waits(pod, container):
+            if newest is not None and newest.ended and _waiting_reason(pod, container):
                 # What runs next is not there yet: the one that ended is the previous one.
                 old = newest
             if old is None:
@@ -94,7 +94,7 @@ class ContainerLogs:
                 raise LogRequestError(400, text)
             return LogFile(old, meta.uid(pod))
         if newest is None or newest.state is ContainerState.CREATED:
-            reason = _waits(pod, container) or "ContainerCreating"
+            reason = _waiting_reason(pod, container) or "ContainerCreating"
             raise LogRequestError(400, f"{what} is waiting to start: {reason}")
         return LogFile(newest, meta.uid(pod))
 
@@ -119,7 +119,7 @@ class ContainerLogs:
                 self._followers.pop(log.uid, None)
 
 
-def _waits(pod: Object, container: str) -> str:
+def _waiting_reason(pod: Object, container: str) -> str:
     """Return the reason why the container is waiting, by its last reported status, or ""."""
     for entry in pod_spec.container_statuses(pod):
         if entry["name"] == container:

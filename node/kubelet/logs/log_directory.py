@@ -49,7 +49,7 @@ class LogDirectory:
         return self._pods / (start[: NAME_MAX - len(end)] + end)
 
     def make(self, pod: Object, container: str = "") -> None:
-        """Make the folder of a pod, or of one of its containers."""
+        """Make the directory of a pod, or of one of its containers."""
         for folder in (self._containers, self.of(pod) / container):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
 
@@ -59,7 +59,7 @@ class LogDirectory:
         """
         stem = f"{meta.name(pod)}_{meta.namespace(pod)}_{container}-{container_id}"
         name = f"{stem[: NAME_MAX - 4]}.log"
-        # Relative, so that it holds wherever a pod mounts the folder that has both.
+        # Relative, so that it holds wherever a pod mounts the directory that has both.
         target = os.path.relpath(self.of(pod) / log_path, self._containers)
         link = self._containers / name
         link.unlink(missing_ok=True)

@@ -28,7 +28,7 @@ PRESSURES: Final = ("MemoryPressure", "DiskPressure", "PIDPressure")
 CRITICAL_PRIORITY: Final = 2_000_000_000
 ANY_ADDRESS: Final = "0.0.0.0"
 
-#: Address, protocol and number of a port of the node.
+#: A host port as (address, protocol, port number).
 HostPort = tuple[str, str, int]
 
 
@@ -75,7 +75,7 @@ def check(pod: Object, node: Object, others: Reservations) -> Rejection | None:
     if pod["spec"].get("nodeName") != meta.name(node):
         return _failed("NodeName", "node(s) didn't match the requested node name")
     taken = [port for ports in others.ports.values() for port in ports]
-    if any(_clash(wanted, port) for wanted in _host_ports(pod) for port in taken):
+    if any(_ports_conflict(wanted, port) for wanted in _host_ports(pod) for port in taken):
         return _failed("NodePorts", "node(s) didn't have free ports for the requested pod ports")
     accepted = tolerations(pod["spec"])
     if not all(tolerates(accepted, taint) for taint in taints_of(node, NO_EXECUTE)):
@@ -168,5 +168,5 @@ def _host_ports(pod: Object) -> Iterator[HostPort]:
                 )
 
 
-def _clash(one: HostPort, other: HostPort) -> bool:
+def _ports_conflict(one: HostPort, other: HostPort) -> bool:
     return one[1:] == other[1:] and (one[0] == other[0] or ANY_ADDRESS in (one[0], other[0]))

@@ -68,16 +68,16 @@ class _Maker:
     ) -> tuple[Object, Object]:
         waiting = self._plan.waiting.get(current.name)
         if current.running:
-            return {"running": {"startedAt": format_time(current.started_at)}}, self._last(
+            return {"running": {"startedAt": format_time(current.started_at)}}, self._last_state(
                 current, recorded
             )
-        if current.ended and waiting is None and not self._was_cut_short(current):
-            return self._terminated(current), self._last(current, recorded)
+        if current.ended and waiting is None and not self._was_interrupted(current):
+            return self._terminated(current), self._last_state(current, recorded)
         if current.ended:
             return _waiting(waiting or self._default(init=init)), self._terminated(current)
-        return _waiting(waiting or self._default(init=init)), self._last(current, recorded)
+        return _waiting(waiting or self._default(init=init)), self._last_state(current, recorded)
 
-    def _was_cut_short(self, ended: Container) -> bool:
+    def _was_interrupted(self, ended: Container) -> bool:
         """Return whether a container will restart only because the kubelet stopped it.
 
         The API would treat its terminated state as final, and reject every later state.
@@ -89,7 +89,7 @@ class _Maker:
         code = ended.exit_code
         return view.restarts(spec, code) and not pod_spec.restarts(view.pod, spec, code)
 
-    def _last(self, current: Container, recorded: Object | None) -> Object:
+    def _last_state(self, current: Container, recorded: Object | None) -> Object:
         previous = self._view.runtime.previous(current.name)
         if previous is not None:
             return self._terminated(previous)
@@ -179,7 +179,7 @@ def _end_of(recorded: Object) -> Object:
         "terminated": {
             "exitCode": LOST_EXIT_CODE,
             "reason": "ContainerStatusUnknown",
-            "message": "The container could not be located: the node lost it with its runtime",
+            "message": "The container could not be located: the runtime has no record of it",
             "containerID": recorded["containerID"],
         }
     }

@@ -101,7 +101,7 @@ class PodPlan:
 def plan(view: PodView, now: float) -> PodPlan:
     """Decide the next actions; `now` is by the monotonic clock."""
     result = PodPlan(remove=_leftovers(view))
-    if view.stop_reason is not None or _is_over(view):
+    if view.stop_reason is not None or _has_finished(view):
         _stop(view, result)
         return result
     if view.halt is not None:
@@ -123,21 +123,21 @@ def plan(view: PodView, now: float) -> PodPlan:
     return result
 
 
-def _is_over(view: PodView) -> bool:
+def _has_finished(view: PodView) -> bool:
     """Whether its containers have ended so that the pod is Succeeded or Failed by itself."""
     return _init_failed(view) or all(
-        _ended_for_good(view, spec) for spec in pod_spec.containers(view.pod)
+        _exited_without_restart(view, spec) for spec in pod_spec.containers(view.pod)
     )
 
 
 def _init_failed(view: PodView) -> bool:
     return any(
-        _ended_for_good(view, spec) and _exit_code(view, spec["name"]) != 0
+        _exited_without_restart(view, spec) and _exit_code(view, spec["name"]) != 0
         for spec in pod_spec.init_containers(view.pod)
     )
 
 
-def _ended_for_good(view: PodView, spec: Object) -> bool:
+def _exited_without_restart(view: PodView, spec: Object) -> bool:
     code = _exit_code(view, spec["name"])
     return code is not None and not view.restarts(spec, code)
 
@@ -189,7 +189,7 @@ def _new_sandbox(view: PodView, now: float, result: PodPlan) -> None:
             grace, message = pod_spec.grace_period(view.pod), f"Stopping container {container.name}"
             restart = _restarts_on_failure(view, container.name)
             result.kill.append(_kill(container, grace, message, restart=restart))
-    if view.runtime.running or _held(view, "", now, result):
+    if view.runtime.running or _is_on_hold(view, "", now, result):
         return
     result.create_sandbox = 0 if old is None else old.attempt + 1
     result.sandbox_changed = old is not None
@@ -248,7 +248,7 @@ def _init(view: PodView, sandbox: Sandbox, now: float, result: PodPlan) -> bool:
 
 def _main(view: PodView, now: float, result: PodPlan) -> None:
     for spec in pod_spec.containers(view.pod):
-        if not _ended_for_good(view, spec):
+        if not _exited_without_restart(view, spec):
             _advance(view, spec, view.current(spec["name"]), now, result)
 
 
@@ -265,11 +265,11 @@ def _advance(
     if current is not None and current.running:
         _check_running(view, spec, current, result)
     elif current is not None and current.ended:
-        if not _backs_off(view, current, now, result) and not _held(
+        if not _backs_off(view, current, now, result) and not _is_on_hold(
             view, spec["name"], now, result
         ):
             result.start.append(Start(spec["name"], current.attempt + 1, restart=True))
-    elif not _held(view, spec["name"], now, result):
+    elif not _is_on_hold(view, spec["name"], now, result):
         replaces = current.id if current is not None else ""
         attempt = current.attempt if current is not None else _next_attempt(view, spec["name"])
         result.start.append(Start(spec["name"], attempt, replaces, restart=attempt > 0))
@@ -325,7 +325,7 @@ def _duration(seconds: float) -> str:
     return f"{minutes:g}m{rest:g}s" if minutes else f"{rest:g}s"
 
 
-def _held(view: PodView, name: str, now: float, result: PodPlan) -> bool:
+def _is_on_hold(view: PodView, name: str, now: float, result: PodPlan) -> bool:
     hold = view.holds.get(name)
     if hold is None:
         return False

@@ -115,7 +115,7 @@ def _phase(view: PodView, plan: PodPlan, main: list[Object], init: list[Object])
         return "Failed" if plan.finished else "Running" if _all_ran(main) else "Pending"
     if plan.finished:
         return "Succeeded" if all(_exit_code(status) == 0 for status in main) else "Failed"
-    if _init_phase(view, init) is not None and not _ran(main):
+    if _init_phase(view, init) is not None and not _any_has_started(main):
         return str(_init_phase(view, init))
     if not _all_ran(main):
         return "Pending"
@@ -150,7 +150,7 @@ def _exit_code(status: Object) -> int | None:
     return None if terminated is None else int(terminated["exitCode"])
 
 
-def _ran(main: list[Object]) -> bool:
+def _any_has_started(main: list[Object]) -> bool:
     return any("waiting" not in status["state"] or status["lastState"] for status in main)
 
 
@@ -222,7 +222,7 @@ def _initialized(view: PodView, phase: str, main: list[Object], init: list[Objec
         for spec, status in zip(specs, init, strict=True)
         if not _init_done(spec, status)
     ]
-    if not missing or _ran(main):
+    if not missing or _any_has_started(main):
         return True, "", ""
     names = " ".join(missing)
     return False, "ContainersNotInitialized", f"containers with incomplete status: [{names}]"
@@ -272,8 +272,10 @@ def is_urgent(before: Object, status: Object, plan: PodPlan) -> bool:
         return True
     if before.get("phase") != status["phase"]:
         return bool(status["phase"] != "Pending")
-    return _verdicts(before) != _verdicts(status) and status["phase"] != "Pending"
+    return (
+        _condition_statuses(before) != _condition_statuses(status) and status["phase"] != "Pending"
+    )
 
 
-def _verdicts(status: Object) -> list[tuple[str, str]]:
+def _condition_statuses(status: Object) -> list[tuple[str, str]]:
     return [(entry["type"], entry["status"]) for entry in status.get("conditions") or []]

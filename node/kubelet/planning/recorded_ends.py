@@ -21,7 +21,7 @@ def restored(pod: Object, runtime: PodRuntime) -> PodRuntime:
         if (end := (status.get(field) or {}).get("terminated"))
     }
     containers = (
-        _with_end(each, ends[each.id]) if _is_forgotten(each) and each.id in ends else each
+        _with_termination(each, ends[each.id]) if _is_forgotten(each) and each.id in ends else each
         for each in runtime.containers
     )
     return replace(runtime, containers=tuple(containers))
@@ -31,7 +31,7 @@ def _is_forgotten(container: Container) -> bool:
     return container.reason == UNKNOWN or container.state is ContainerState.UNKNOWN
 
 
-def _with_end(container: Container, end: Object) -> Container:
+def _with_termination(container: Container, end: Object) -> Container:
     started, finished = end.get("startedAt"), end.get("finishedAt")
     return replace(
         container,

@@ -65,14 +65,14 @@ class RestartHistory:
         """Seconds that container `name` has to wait after its end at `ended_at`."""
         entry = self._entries.get(name)
         # An earlier attempt has had its delay, and its successor is being started.
-        if entry is None or attempt < entry.attempt or self._forgiven(entry, ended_at):
+        if entry is None or attempt < entry.attempt or self._backoff_expired(entry, ended_at):
             return 0.0
         return entry.delay
 
     def restarted(self, name: str, now: float, attempt: int = 0) -> None:
         """Record a restart of container `name`, which doubles its next delay."""
         entry = self._entries.get(name)
-        if entry is None or self._forgiven(entry, now):
+        if entry is None or self._backoff_expired(entry, now):
             self._entries[name] = _Entry(self.delays.initial, now, attempt)
             return
         entry.delay = min(entry.delay * 2, self.delays.cap)
@@ -82,5 +82,5 @@ class RestartHistory:
         """Reset the crash-loop delay of container `name`."""
         self._entries.pop(name, None)
 
-    def _forgiven(self, entry: _Entry, now: float) -> bool:
+    def _backoff_expired(self, entry: _Entry, now: float) -> bool:
         return now - entry.since > 2 * self.delays.cap

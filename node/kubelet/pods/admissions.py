@@ -35,7 +35,7 @@ class Admissions:
 
     def keep(self, pod: Object) -> None:
         """Reserve resources, without checks, for a pod that already runs on this node."""
-        self._take(resize.with_allocation(pod, resize.recorded(pod)))
+        self._allocate(resize.with_allocation(pod, resize.recorded(pod)))
 
     async def admit(self, pod: Object) -> Rejection | None:
         """Admit a pod, or return the reason for rejecting it. Raises the API client's errors."""
@@ -49,7 +49,7 @@ class Admissions:
             # The scheduler may know of labels, taints and resources that have not come here yet.
             rejection = self._check(pod, await self._client.get(kinds.NODE, self._name))
         if rejection is None:
-            self._take(pod)
+            self._allocate(pod)
         return rejection
 
     async def runtime_handler(self, pod: Object) -> str:
@@ -66,9 +66,11 @@ class Admissions:
         impossible.
         """
         node = self._node.get(self._name) or {}
-        rejection = admission.check_resize(pod, node, self._reserved) or self._give_way(pod, node)
+        rejection = admission.check_resize(
+            pod, node, self._reserved
+        ) or self._defer_lower_precedence(pod, node)
         if rejection is None:
-            self._take(pod)
+            self._allocate(pod)
             self.cancel_resize(meta.uid(pod))
         else:
             self._pending[meta.uid(pod)] = pod, rejection
@@ -84,7 +86,7 @@ class Admissions:
         self._reserved.remove(uid)
         self.cancel_resize(uid)
 
-    def _give_way(self, pod: Object, node: Object) -> Rejection | None:
+    def _defer_lower_precedence(self, pod: Object, node: Object) -> Rejection | None:
         """Defer a pending resize while one with higher precedence would fit too."""
         if meta.uid(pod) not in self._pending:
             return None
@@ -95,7 +97,7 @@ class Admissions:
                 return self._pending[meta.uid(pod)][1]
         return None
 
-    def _take(self, pod: Object) -> None:
+    def _allocate(self, pod: Object) -> None:
         self._allocations[meta.uid(pod)] = resize.desired(pod)
         self._reserved.add(pod)
 

@@ -133,4 +133,4 @@ class NodeTools:
         try:
             await self.events.refresh(sandbox_id)
         except RuntimeCallError as error:
-            log.warning("cannot look at sandbox %s: %s", sandbox_id, error)
+            log.warning("cannot get the status of sandbox %s: %s", sandbox_id, error)

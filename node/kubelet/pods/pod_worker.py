@@ -168,13 +168,13 @@ class PodWorker:
             await self._wake.wait()
             self._wake.clear()
             try:
-                self._turn()
+                self._sync_once()
             except Exception as error:
                 log.exception("pod %s: sync failed", self.key)
                 self._report_sync_failure(error)
                 self._wake_after(RETRY.cap)
 
-    def _turn(self) -> None:
+    def _sync_once(self) -> None:
         now = _monotonic()
         if (left := self._volumes.check_expiry(now)) is not None:
             self._wake_after(left)
@@ -182,7 +182,7 @@ class PodWorker:
         view = self._view(self._tools.messages.add_to(self._pod, runtime), now)
         plan = pod_plan.plan(view, now)
         self._back_off_events(view, plan)
-        self._carry_out(view, plan)
+        self._execute_plan(view, plan)
         self._report(view, plan, now)
         if plan.wake_after is not None:
             self._wake_after(plan.wake_after)
@@ -233,7 +233,7 @@ class PodWorker:
             self._wake_after(remaining)
         return bool(remaining <= 0)
 
-    def _carry_out(self, view: PodView, plan: PodPlan) -> None:
+    def _execute_plan(self, view: PodView, plan: PodPlan) -> None:
         stopping = view.stop_reason is not None or view.halt is not None
         if stopping:
             self._probes.stop_liveness()
@@ -273,7 +273,7 @@ class PodWorker:
         return bool(makes) or not self._volumes.is_current
 
     def _report(self, view: PodView, plan: PodPlan, now: float) -> None:
-        if self._gone or (not self._settings.report_unsettled and self._unsettled(view, now)):
+        if self._gone or (not self._settings.report_unsettled and self._in_transition(view, now)):
             return
         status = pod_status.compute(
             view,
@@ -295,7 +295,7 @@ class PodWorker:
         if subject is not None:
             self._settings.status.publish(subject, status, finished=finished, urgent=urgent)
 
-    def _unsettled(self, view: PodView, now: float) -> bool:
+    def _in_transition(self, view: PodView, now: float) -> bool:
         """Whether a container has just started, or has just ended to get another image."""
         remaining = view.replaced_at + self._settings.settle_time - now
         if remaining > 0:

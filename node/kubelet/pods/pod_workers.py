@@ -155,7 +155,9 @@ class PodWorkers:
         runtime = self._settings.cache.pod(uid)
         if runtime is None:
             return
-        log.info("ending pod %s/%s, which the API does not know", runtime.namespace, runtime.name)
+        log.info(
+            "stopping orphaned pod %s/%s, which is not in the API", runtime.namespace, runtime.name
+        )
         skeleton: Object = {
             "apiVersion": "v1",
             "kind": "Pod",

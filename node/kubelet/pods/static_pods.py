@@ -28,7 +28,7 @@ CHECK_INTERVAL = 20.0
 WRITE_TIME = 0.05
 """Seconds that an editor gets to finish replacing a file."""
 
-#: Records a Warning about the node, by reason and message.
+#: Records a Warning Event about the node, given its reason and message.
 Warn = Callable[[str, str], None]
 
 
@@ -54,7 +54,7 @@ class ManifestDirectory:
         return {meta.key(pod): pod for pod in self._pods.values()}
 
     async def follow(self, changed: Callable[[], None]) -> None:
-        """Call `changed` whenever it is time to `read`, until cancelled."""
+        """Call `changed` whenever it is time to `read`, until canceled."""
         written = asyncio.Event()
         with contextlib.suppress(OSError):  # It is polled until it exists.
             self._path.mkdir(mode=0o755, parents=True, exist_ok=True)
@@ -91,7 +91,7 @@ def parse(text: bytes, node_name: str) -> Object:
     needed = [*references.of_volumes(pod), *references.tokens_of(pod), *volumes.claims_of(pod)]
     needed += [each for spec in specs for each in references.of_environment(spec)]
     if needed or pod["spec"].get("serviceAccountName"):
-        raise ValueError("static pods may not reference objects of the API")
+        raise ValueError("static pods may not reference API objects")
     return pod
 
 

@@ -90,7 +90,7 @@ class StatusManager:
             report = self._reports[uid] = _Report(pod, status, finished)
         report.pod = meta.newer(report.pod, pod)
         report.status, report.finished = status, finished
-        if not finished and not _has_news(report):
+        if not finished and not _needs_write(report):
             return
         if urgent:
             self._reconciler.enqueue(uid)
@@ -116,7 +116,7 @@ class StatusManager:
         try:
             await self._write(report)
             # `publish` may have been called meanwhile: then the last status is still to be written.
-            if report.finished and not _has_news(report) and self._reports.get(uid) is report:
+            if report.finished and not _needs_write(report) and self._reports.get(uid) is report:
                 await self._delete(report)
         except NotFound:
             self.forget(uid)
@@ -127,7 +127,7 @@ class StatusManager:
 
     async def _write(self, report: _Report) -> None:
         pod = report.pod
-        if not _has_news(report):
+        if not _needs_write(report):
             return
         status = report.status
         patch = {
@@ -160,7 +160,7 @@ class StatusManager:
             report.pod = meta.newer(report.pod, pod)
 
 
-def _has_news(report: _Report) -> bool:
+def _needs_write(report: _Report) -> bool:
     if report.written == report.status and report.answered == report.pod.get("status"):
         return False
     return bool(patch_of(report.pod, report.status))

@@ -145,13 +145,13 @@ class _ContainerProbes:
         if ProbeKind.READINESS in self._states and recorded.get("ready"):
             self._states[ProbeKind.READINESS].succeeding = True
         if startup is not None and not startup.succeeding:
-            self._ask_forever(ProbeKind.STARTUP)
+            self._start_probe_loop(ProbeKind.STARTUP)
         else:
             self._after_startup()
 
     def settle(self, refresh: Callable[[], Awaitable[None]], after: float) -> None:
         """Stay unready until the runtime's status is read, `after` seconds from now."""
-        self._settling = self.tasks.spawn(self._settle(refresh, after), name="settle")
+        self._settling = self.tasks.spawn(self._refresh_status(refresh, after), name="settle")
         self._settling.add_done_callback(lambda _: self._changed())
 
     def close(self) -> None:
@@ -166,7 +166,7 @@ class _ContainerProbes:
             if task is not None:
                 task.cancel()
 
-    async def _settle(self, refresh: Callable[[], Awaitable[None]], after: float) -> None:
+    async def _refresh_status(self, refresh: Callable[[], Awaitable[None]], after: float) -> None:
         """Wait, then reread the container's status, retrying until the runtime responds."""
         while True:
             await asyncio.sleep(after)
@@ -181,12 +181,14 @@ class _ContainerProbes:
         for kind in (ProbeKind.LIVENESS, ProbeKind.READINESS):
             if kind in self._states:
                 self._states[kind].postpone(now)
-                self._ask_forever(kind)
+                self._start_probe_loop(kind)
 
-    def _ask_forever(self, kind: ProbeKind) -> None:
-        self._running[kind] = self.tasks.spawn(self._ask(self._states[kind]), name=kind.value)
+    def _start_probe_loop(self, kind: ProbeKind) -> None:
+        self._running[kind] = self.tasks.spawn(
+            self._probe_loop(self._states[kind]), name=kind.value
+        )
 
-    async def _ask(self, state: ProbeState) -> None:
+    async def _probe_loop(self, state: ProbeState) -> None:
         loop = asyncio.get_running_loop()
         probe = _expanded(self._target.spec[f"{state.kind.value}Probe"], self._target.spec)
         while not state.over:

@@ -93,7 +93,7 @@ class Prober:
                     await asyncio.sleep(question["sleep"].get("seconds", 0))
                     return Answer(True, "")
         except TimeoutError:
-            return Answer(False, f"no answer within {timeout:g}s")
+            return Answer(False, f"no response within {timeout:g}s")
         except aiohttp.ClientConnectorError as error:
             return _refused(error.host, error.port, error.os_error)
         except RuntimeCallError as error:

@@ -158,10 +158,13 @@ def _conditions(report: NodeReport, previous: Object, now: float) -> list[Object
 
 def differs(old: Object, new: Object) -> bool:
     """Whether two statuses differ in more than the time of the heartbeat."""
-    return any(_timeless(key, old.get(key)) != _timeless(key, value) for key, value in new.items())
+    return any(
+        _without_heartbeats(key, old.get(key)) != _without_heartbeats(key, value)
+        for key, value in new.items()
+    )
 
 
-def _timeless(key: str, value: object) -> object:
+def _without_heartbeats(key: str, value: object) -> object:
     if key != "conditions" or not isinstance(value, list):
         return value
     return [

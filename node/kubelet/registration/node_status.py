@@ -111,7 +111,7 @@ class NodeStatus:
         """Adopt the informer's Node, unless the response to a write of ours was newer."""
         if node is not None:
             self._followed = True
-            self._see(node if self._newest is None else meta.newer(self._newest, node))
+            self._observe_node(node if self._newest is None else meta.newer(self._newest, node))
         elif self._followed:
             # The Node was deleted on purpose; it comes back when the kubelet starts again.
             self._newest = None
@@ -141,10 +141,10 @@ class NodeStatus:
             if missing:
                 patch = {"metadata": {"labels": missing}}
                 node = await self._client.patch(kinds.NODE, report.name, patch)
-        self._see(node)
+        self._observe_node(node)
         self.registered.set()
 
-    def _see(self, node: Object) -> None:
+    def _observe_node(self, node: Object) -> None:
         self._newest = node
         self._uid = meta.uid(node)
         if self.pod_cidrs:

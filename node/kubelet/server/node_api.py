@@ -41,8 +41,8 @@ REQUEST_LINE_MAX = 256 << 10
 """The longest request line in bytes; the query of an exec holds the whole command."""
 REFUSALS = {
     401: "Unauthorized",
-    403: f"Forbidden: this takes a certificate of group {GROUP}, or a token that may get that part",
-    503: "the API server does not say whose token this is",
+    403: f"Forbidden: needs a certificate of group {GROUP}, or a token authorized for this path",
+    503: "cannot verify the token: the API server is unavailable",
 }
 
 

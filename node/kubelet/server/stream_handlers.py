@@ -61,14 +61,14 @@ class StreamHandlers:
             request.query.getall("command", []),
             streams_wanted(request.query),
         )
-        return await _pass_on(request, url)
+        return await _proxy_upgrade(request, url)
 
     async def _attach(self, request: web.Request) -> web.StreamResponse:
         names = request.match_info
         url = await self._requests.attach_url(
             names["namespace"], names["pod"], names["container"], streams_wanted(request.query)
         )
-        return await _pass_on(request, url)
+        return await _proxy_upgrade(request, url)
 
     async def _port_forward(self, request: web.Request) -> web.StreamResponse:
         names = request.match_info
@@ -80,7 +80,7 @@ class StreamHandlers:
         )
         if TUNNEL_PREFIX + TUNNELED in request.headers.get("Sec-WebSocket-Protocol", ""):
             return await _untunnel(request, url)
-        return await _pass_on(request, url)
+        return await _proxy_upgrade(request, url)
 
     async def _run(self, request: web.Request) -> web.StreamResponse:
         names = request.match_info
@@ -111,7 +111,7 @@ def _guarded(handler: Handler) -> Handler:
     return handle
 
 
-async def _pass_on(request: web.Request, url: str) -> web.StreamResponse:
+async def _proxy_upgrade(request: web.Request, url: str) -> web.StreamResponse:
     upgrade = await http_upgrade.request(request.method, url, http_upgrade.passed(request.headers))
     if not upgrade.accepted:
         upgrade.connection.writer.close()

@@ -62,15 +62,15 @@ class ShutdownInhibitor:
                     while True:
                         await self._inhibit(announcements)
         except (OSError, ValueError, DBusErrorResponse) as error:
-            log.warning("a shutdown will not wait for pods: no systemd-logind: %s", error)
+            log.warning("graceful node shutdown is off: cannot reach systemd-logind: %s", error)
 
     async def _inhibit(self, announcements: asyncio.Queue[Any]) -> None:
         """Hold the delay lock through one shutdown, and return if that shutdown is canceled."""
         arguments = "shutdown", "kubelet", "Kubelet needs time to handle node shutdown", "delay"
         with await self._call(new_method_call(LOGIND, "Inhibit", "ssss", arguments)):
-            await _until(announcements, shutting_down=True)
+            await _wait_for_signal(announcements, shutting_down=True)
             await self._shutdown.run()
-        await _until(announcements, shutting_down=False)
+        await _wait_for_signal(announcements, shutting_down=False)
         self._shutdown.cancel()
 
     async def _check_delay(self) -> None:
@@ -96,7 +96,7 @@ class ShutdownInhibitor:
         return await asyncio.get_running_loop().run_in_executor(None, call)
 
 
-async def _until(announcements: asyncio.Queue[Any], *, shutting_down: bool) -> None:
+async def _wait_for_signal(announcements: asyncio.Queue[Any], *, shutting_down: bool) -> None:
     while True:
         message = await announcements.get()
         # The bus checks the sender of broadcasts only; any user can address a signal to us.

@@ -37,11 +37,15 @@ def resource(summary: Object, measured_at: float) -> str:
     for what, rows in (("node", node), ("pod", pods), ("container", containers)):
         cpu = (f"{ls} {used['cpu']['usageCoreNanoSeconds'] / NANO} {stamp}" for ls, used in rows)
         memory = (f"{ls} {used['memory']['workingSetBytes']} {stamp}" for ls, used in rows)
-        text += _family(f"{what}_cpu_usage_seconds_total", "counter", "CPU time.", cpu)
+        text += _family(f"{what}_cpu_usage_seconds_total", "counter", "Cumulative CPU time.", cpu)
         text += _family(f"{what}_memory_working_set_bytes", "gauge", "Working set.", memory)
     starts = (f"{ls} {parse_time(used['startTime'])}" for ls, used in containers)
-    text += _family("container_start_time_seconds", "gauge", "Since the epoch.", starts)
-    return text + _family("resource_scrape_error", "gauge", "1 if measuring failed.", [" 0"])
+    text += _family(
+        "container_start_time_seconds", "gauge", "Container start time in Unix seconds.", starts
+    )
+    return text + _family(
+        "resource_scrape_error", "gauge", "1 if collecting metrics failed.", [" 0"]
+    )
 
 
 def cadvisor(
@@ -86,7 +90,12 @@ def kubelet(node: str, pods: int, containers: Mapping[str, int], claims: Iterabl
     }
     for name, field in _VOLUME_STATS.items():
         samples = (f"{labels} {each[field]}" for labels, each in by_claim.items())
-        text += _family(f"kubelet_volume_stats_{name}", "gauge", "Of its file system.", samples)
+        text += _family(
+            f"kubelet_volume_stats_{name}",
+            "gauge",
+            "Statistic of the volume's file system.",
+            samples,
+        )
     return text
 
 

@@ -192,15 +192,15 @@ class _Followed:
         async for page in pages:
             revision = page.resource_version
             objects += page.items
-        self._tell(_newest(objects))
+        self._notify_users(_newest(objects))
         return revision
 
     def put(self, obj: Object, encoded: bytes) -> None:
-        self._tell(meta.resource_version(obj))
+        self._notify_users(meta.resource_version(obj))
 
     def remove(self, obj: Object) -> None:
-        self._tell(ABSENT)
+        self._notify_users(ABSENT)
 
-    def _tell(self, version: str) -> None:
+    def _notify_users(self, version: str) -> None:
         for user in tuple(self.users):
             user.heard(self._key, version)

@@ -90,7 +90,7 @@ class PodCertificates:
                 now = self._clock()
                 if old is None or old.end <= now:
                     raise
-                log.info("pod %s keeps its certificate for now: %s", meta.key(pod), error)
+                log.info("cannot renew the certificate of pod %s yet: %s", meta.key(pod), error)
                 self._issued[reference] = replace(old, renewal=now + RETRY, obtained=now)
         return self._issued[reference].credentials
 
@@ -105,7 +105,7 @@ class PodCertificates:
             )
         except NotFound:
             del self._requests[reference]
-            raise MissingReferenceError(f"{where} was deleted before it was answered") from None
+            raise MissingReferenceError(f"{where} was deleted before it was signed") from None
         for kind in REFUSALS:
             if condition := conditions.of(found, kind):
                 reason, message = condition.get("reason"), condition.get("message")

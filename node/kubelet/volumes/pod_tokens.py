@@ -84,7 +84,7 @@ class PodTokens:
             now = self._clock()
             if old is None or old.end <= now:
                 raise
-            log.warning("pod %s keeps its token for now: %s", meta.key(pod), error)
+            log.warning("cannot renew the token of pod %s yet: %s", meta.key(pod), error)
             return _Token(old.text, now + RETRY, old.end, now)
 
     async def _request(self, pod: Object, reference: TokenReference) -> _Token:

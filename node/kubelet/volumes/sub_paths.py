@@ -23,7 +23,7 @@ def opened(volume: Path, below: str, *, create: bool) -> Iterator[int]:
     """
     volume = volume.resolve()
     real = Path(os.path.realpath(volume / below))
-    escapes = MissingReferenceError(f'"{below}" leads out of the volume')
+    escapes = MissingReferenceError(f'"{below}" resolves to a path outside the volume')
     if not real.is_relative_to(volume):
         raise escapes
     mode = stat.S_IMODE(volume.stat().st_mode)

@@ -39,7 +39,7 @@ def _selected(source: Object, sources: Sources) -> list[Object]:
             for bundle in bundles
             if bundle["spec"].get("signerName") == signer and labels.matches(meta.labels(bundle))
         ]
-        text = f"no {TRUST_BUNDLE} of the signer {signer} has the labels that are selected"
+        text = f"no {TRUST_BUNDLE} of the signer {signer} matches the label selector"
     if not selected and not source.get("optional"):
         raise MissingReferenceError(text)
     return selected

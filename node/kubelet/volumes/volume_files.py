@@ -83,22 +83,22 @@ def _of_source(
         holder = source["serviceAccountToken"]
         token = sources.tokens.get(references.token_reference(holder))
         if token is None:
-            raise MissingReferenceError("there is no token of the service account")
-        yield _private(pod, VolumeFile(holder["path"], token.encode(), mode))
+            raise MissingReferenceError("no service account token is available")
+        yield _restrict_access(pod, VolumeFile(holder["path"], token.encode(), mode))
     elif "clusterTrustBundle" in source:
         holder = source["clusterTrustBundle"]
-        yield _private(
+        yield _restrict_access(
             pod, VolumeFile(holder["path"], trust_bundles.anchors(holder, sources), mode)
         )
     elif "podCertificate" in source:
         for file in _of_certificate(source["podCertificate"], mode, sources):
-            yield _private(pod, file)
+            yield _restrict_access(pod, file)
     else:
         kind = next(iter(source), "nothing")
         raise MissingReferenceError(f"projected source {kind} is not supported by this node")
 
 
-def _private(pod: Object, file: VolumeFile) -> VolumeFile:
+def _restrict_access(pod: Object, file: VolumeFile) -> VolumeFile:
     """Restrict a credential file to the pod's user or fsGroup, if the spec names one."""
     specs = pod_spec.all_containers(pod)
     users = {security_context.effective(pod, spec).get("runAsUser") for spec in specs}
@@ -111,7 +111,9 @@ def _private(pod: Object, file: VolumeFile) -> VolumeFile:
 def _of_certificate(holder: Object, mode: int, sources: Sources) -> Iterator[VolumeFile]:
     issued = sources.certificates.get(references.certificate_reference(holder))
     if issued is None:
-        raise MissingReferenceError(f"there is no certificate of the signer {holder['signerName']}")
+        raise MissingReferenceError(
+            f"no certificate has been issued by the signer {holder['signerName']}"
+        )
     for field, content in (
         ("credentialBundlePath", issued.key + issued.chain),
         ("keyPath", issued.key),

@@ -190,7 +190,7 @@ def _allowed(path: str, directories: NodeDirectories) -> Path:
     found, hidden = Path(path).resolve(), directories.hidden
     if hidden is not None and found.is_relative_to(hidden.resolve()):
         raise MissingReferenceError(
-            f"path {path} lies in the cluster's own directory, which pods may not see"
+            f"path {path} is inside the cluster's data directory, which pods may not see"
         )
     return found
 

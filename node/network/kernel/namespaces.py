@@ -27,7 +27,7 @@ class Namespace:
 
     @classmethod
     def create(cls) -> "Namespace":
-        with _returning():
+        with _restoring_namespace():
             _check(_libc.unshare(_CLONE_NEWNET), "create a network namespace")
             return cls.open(_CURRENT)
 
@@ -47,7 +47,7 @@ class Namespace:
         """Enter the namespace in this thread. Never await inside, or other tasks would run in
         it.
         """
-        with _returning():
+        with _restoring_namespace():
             _enter(self.descriptor)
             yield
 
@@ -63,7 +63,7 @@ def set_sysctls(values: Mapping[str, object]) -> None:
 
 
 @contextlib.contextmanager
-def _returning() -> Iterator[None]:
+def _restoring_namespace() -> Iterator[None]:
     with contextlib.closing(Namespace.open(_CURRENT)) as before:
         _enter(before.descriptor)  # Root of a user namespace may be able to leave, but not return.
         try:

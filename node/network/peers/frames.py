@@ -15,7 +15,7 @@ _ENDS = struct.Struct("!4sH4sH")
 _LISTENER = struct.Struct("!4sH3s")
 
 Address = tuple[str, int]
-#: Address, port, and TCP or UDP.
+#: A socket address as (IP address, port, "TCP" or "UDP").
 Listener = tuple[str, int, str]
 
 

@@ -138,17 +138,17 @@ class Link(asyncio.Protocol):
             for kind, number, payload in self._decoder.feed(data):
                 self._receive(kind, number, payload)
         except (ValueError, struct.error) as error:
-            log.warning("ending the link to %s: %s", self._peer.name, error)
+            log.warning("closing the link to %s: %s", self._peer.name, error)
             self.close()
 
     def _receive(self, kind: int, number: int, payload: bytearray) -> None:
         if self._unread_frames > UNREAD_FRAMES_MAX:
-            raise ValueError("it does not read")
+            raise ValueError("the peer is not reading its frames")
         if kind == Type.OPEN and len(self._streams) >= STREAMS_MAX:
             self._send(number, Type.RESET, b"")
         elif kind == Type.OPEN:
             if number % 2 != (self._peer.name < self._node.own.name):
-                raise ValueError(f"stream {number} is not its to open")
+                raise ValueError(f"the peer may not open stream {number}")
             source, destination, _ = frames.unpack_ends(payload)
             self._check_owner(source[0])
             self._tasks.spawn(self._dial(self._add(number), source[0], destination), name="dial")
@@ -226,7 +226,7 @@ class Link(asyncio.Protocol):
 
     def _check_owner(self, address: str) -> None:
         if IPv4Address(address) not in self._peer.pods:
-            raise ValueError(f"{address} is not in its pod range {self._peer.pods}")
+            raise ValueError(f"{address} is not in the peer's pod CIDR {self._peer.pods}")
 
     def _send(self, number: int, kind: Type, payload: bytes) -> None:
         if kind == Type.DATA:
@@ -244,5 +244,5 @@ class Link(asyncio.Protocol):
             self._send(0, Type.PING, b"")
             self._silence += 1
             await asyncio.sleep(PING_SECONDS)
-        log.warning("ending the link to %s, which is silent or was removed", self._peer.name)
+        log.warning("closing the link to %s, which is unresponsive or was removed", self._peer.name)
         self.close()

@@ -133,7 +133,7 @@ class Links:
         remedy = f"if that node runs, allow TCP port {PEER_NETWORK_PORT} between the machines"
         if peer.name < own.name:
             if peer not in self._links:
-                raise OSError(f"it has not connected; {remedy}")
+                raise OSError(f"the peer has not connected; {remedy}")
             return
         link = self._link(peer)
         try:
@@ -188,7 +188,7 @@ class Links:
     async def _run(self, peer: Peer, link: Link) -> None:
         if not link.authenticated or peer not in self._peers.values():
             link.close()
-            raise OSError(f"the certificate of {peer.address} is not that of node {peer.name}")
+            raise OSError(f"the certificate of {peer.address} does not belong to node {peer.name}")
         if peer in self._links:  # The peer has restarted.
             self._links[peer].close()
         self._links[peer] = link
@@ -226,11 +226,13 @@ class Links:
                 for address, port, protocol, inode in listening()
             }
         except OSError as error:
-            self._report_once("PodNetworkFailed", f"cannot announce pods' servers: {error}")
+            self._report_once(
+                "PodNetworkFailed", f"cannot announce the pods' listening ports: {error}"
+            )
             return
         listeners = pod_listeners(self._own.pods, sockets, self._endpoints())
         if len(listeners) > LISTENERS_MAX:
-            text = f"pods listen on more than {LISTENERS_MAX} ports; other machines reach no more"
+            text = f"pods listen on more than {LISTENERS_MAX} ports; the rest are not announced"
             self._report_once("PodPortUnreachable", text)
             listeners = within_limit(listeners)
         for link in self._links.values():

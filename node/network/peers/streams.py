@@ -37,7 +37,7 @@ class Stream(asyncio.Protocol):
         if kind == Type.DATA:
             self._owed += len(payload)
             if self._owed > WINDOW + PAYLOAD_MAX or self._remote_end:
-                raise ValueError("data beyond the window or the end of a stream")
+                raise ValueError("data exceeds the stream's window or follows its end")
             self._deliver(payload)
         elif kind == Type.END:
             self._remote_end = True

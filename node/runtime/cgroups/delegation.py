@@ -50,7 +50,7 @@ def offered_controllers(name: str) -> frozenset[str]:
 
 def _find(name: str) -> Cgroup | str:
     """Return a usable cgroup, or a delegated directory whose controllers must still be enabled."""
-    own = _own()
+    own = _own_cgroups()
     v1 = {key: own[key] for key in (*CONTROLLERS, "cpuacct") if _writable(own.get(key))}
     if "pids" in v1 and "cpuacct" in v1:
         return Cgroup({**v1, CORE: v1["pids"]})
@@ -94,7 +94,7 @@ def own_directories(mountinfo: str, membership: str) -> dict[str, str]:
     return found
 
 
-def _own() -> dict[str, str]:
+def _own_cgroups() -> dict[str, str]:
     mountinfo = os.fsdecode(Path("/proc/self/mountinfo").read_bytes())
     return own_directories(mountinfo, Path("/proc/self/cgroup").read_text())
 
@@ -148,7 +148,7 @@ def _enter_scope(unit: str) -> str:
         raise OSError(answer.stderr.strip())
     # The answer only says that the job is queued.
     for _ in range(round(SYSTEMD_SECONDS / POLL_SECONDS)):
-        if (directory := _own()[UNIFIED]).endswith(f"/{unit}"):
+        if (directory := _own_cgroups()[UNIFIED]).endswith(f"/{unit}"):
             return directory
         select.select([], [], [], POLL_SECONDS)
     raise OSError(f"{unit} did not start")

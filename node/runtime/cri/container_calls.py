@@ -124,7 +124,7 @@ class ContainerCalls:
     ) -> cri.StartContainerResponse:
         record = self._table.container(request.container_id)
         if record.started or record.id in self._starting:
-            raise CriError("failed_precondition", f"container {record.id} was started before")
+            raise CriError("failed_precondition", f"container {record.id} has already been started")
         sandbox = self._table.sandbox(record.sandbox_id)
         if container_process.user_name(record.config) and not sandbox.isolated:
             self._table.files.open_to_all(sandbox.id)
@@ -265,7 +265,7 @@ class ContainerCalls:
             try:
                 await self._shim.resize(record.id, width, height)
             except (ShimError, ShimGone) as error:
-                log.debug("a terminal keeps its size: %s", error)
+                log.debug("cannot resize a terminal: %s", error)
 
         wanted = Wanted(request.stdin, request.stdout, request.stderr, request.tty)
         url = self._streaming.command_url("attach", wanted, attach, resize)
@@ -315,7 +315,8 @@ class ContainerCalls:
             raise CriError("invalid_argument", "a container needs metadata with a name")
         if not images.is_valid(config.image.image):
             raise CriError(
-                "invalid_argument", f'InvalidImageName: "{config.image.image}" is no image name'
+                "invalid_argument",
+                f'InvalidImageName: "{config.image.image}" is not a valid image name',
             )
         for record in self._table.containers(sandbox_id):
             if record.config.metadata == config.metadata:

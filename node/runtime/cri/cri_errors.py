@@ -2,7 +2,7 @@
 
 from typing import Literal
 
-#: gRPC's names, in lower case.
+#: The names of gRPC status codes, in lower case.
 Code = Literal[
     "already_exists",
     "deadline_exceeded",

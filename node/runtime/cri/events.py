@@ -55,7 +55,9 @@ class Subscription:
         """
         while not self._unread:
             if self._overrun:
-                raise CriError("resource_exhausted", "too slow: events were lost, list again")
+                raise CriError(
+                    "resource_exhausted", "events were dropped: the client is too slow; list again"
+                )
             if self._ended:
                 return None
             self._wake.clear()

@@ -95,7 +95,7 @@ class ImageCalls:
 
 def _check(name: str) -> None:
     if not images.is_valid(name):
-        raise CriError("invalid_argument", f'InvalidImageName: "{name}" is no image name')
+        raise CriError("invalid_argument", f'InvalidImageName: "{name}" is not a valid image name')
 
 
 def _stored(image: Image) -> cri.Image:

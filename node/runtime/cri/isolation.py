@@ -41,7 +41,7 @@ def check_sandbox(config: cri.PodSandboxConfig, lacking: Collection[str]) -> Non
         of_ipc = _IPC_SYSCTL.fullmatch(name) and options.ipc != cri.NODE
         of_network = _NET_SYSCTL.fullmatch(name) and options.network != cri.NODE
         if not of_ipc and not of_network:
-            raise CriError("invalid_argument", f'sysctl "{name}" is in no namespace of the pod')
+            raise CriError("invalid_argument", f'sysctl "{name}" is not namespaced for this pod')
 
 
 def check_container(config: cri.ContainerConfig, sandbox: SandboxRecord) -> None:
@@ -49,7 +49,8 @@ def check_container(config: cri.ContainerConfig, sandbox: SandboxRecord) -> None
     security = config.linux.security_context
     has_user = security.HasField("run_as_user") or security.run_as_username
     problems = {
-        "a group to run as needs a user": security.HasField("run_as_group") and not has_user,
+        "runAsGroup requires runAsUser or a user name": security.HasField("run_as_group")
+        and not has_user,
         'isolation level "process" has no read-only root file system': (
             security.readonly_rootfs and not sandbox.isolated
         ),

@@ -12,7 +12,7 @@ from typing import Final
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
 
-#: In the order of their numbers (linux/capability.h).
+#: The Linux capabilities, in the order of their numbers (linux/capability.h).
 NAMES: Final = (
     "CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID",
     "SETPCAP", "LINUX_IMMUTABLE", "NET_BIND_SERVICE", "NET_BROADCAST", "NET_ADMIN", "NET_RAW",
@@ -60,5 +60,5 @@ def _names(given: Iterable[str]) -> frozenset[str]:
     """Normalize capability names, with or without `CAP_` and in any case, and expand ALL."""
     names = {name.upper().removeprefix("CAP_") for name in given}
     if unknown := names - {*NAMES, "ALL"}:
-        raise CriError("invalid_argument", f"no capability is called {', '.join(sorted(unknown))}")
+        raise CriError("invalid_argument", f"unknown capability: {', '.join(sorted(unknown))}")
     return frozenset(names | set(NAMES) if "ALL" in names else names)

@@ -97,7 +97,9 @@ class PodCgroups:
     def remove(self, sandbox_id: str) -> None:
         """Remove the cgroup of a sandbox whose containers have ended."""
         if not self.of_sandbox(sandbox_id).remove():
-            log.warning("the cgroup of sandbox %s is busy: it goes with the node's", sandbox_id)
+            log.warning(
+                "cgroup of sandbox %s is busy; it will be removed with the node's", sandbox_id
+            )
 
 
 def limits_of(wanted: cri.LinuxContainerResources) -> Limits:

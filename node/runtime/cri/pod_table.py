@@ -143,20 +143,20 @@ class PodTable:
         known = self._processes.get(process.id)
         if known is None or not known.finished_at:
             self._processes[process.id] = process
-        self._show(record)
+        self._publish_state(record)
 
     def set_processes(self, processes: list[ProcessRecord]) -> list[str]:
         """Replace all processes with the shim's list, and return the IDs that no container owns."""
         self._processes = {process.id: process for process in processes}
         for record in self.containers():
-            self._show(record)
+            self._publish_state(record)
         return [process.id for process in processes if process.id not in self._sandbox_of]
 
     def _insert(self, record: ContainerRecord) -> None:
         self._containers[record.sandbox_id][record.id] = record
         self._sandbox_of[record.id] = record.sandbox_id
 
-    def _show(self, record: ContainerRecord) -> None:
+    def _publish_state(self, record: ContainerRecord) -> None:
         """Publish a container's state if it changed; a short-lived one gets both events."""
         process = self._processes.get(record.id)
         record.started |= process is not None

@@ -3,7 +3,7 @@
     STATE_DIR/sandboxes/ID/sandbox.json        SandboxRecord
                           /container-CID.json  ContainerRecord
                           /resolv.conf, hosts  what its containers see there
-                          /tmp, /work          its temporary and working folders at level `process`
+                          /tmp, /work          its /tmp and working directory at level `process`
                           /changes-CID         what it wrote over its image
 
 Configurations may hold secrets (environment variables), hence files are 0600.
@@ -149,7 +149,7 @@ def _sandbox(path: Path) -> SandboxRecord:
     values = read_json(path)
     try:
         return SandboxRecord(
-            id=_same(values["id"], path.parent.name),
+            id=_checked_id(values["id"], path.parent.name),
             config=_unpack(values["config"], cri.PodSandboxConfig),
             created_at=int(values["created_at"]),
             addresses=tuple(map(str, values["addresses"])),
@@ -166,7 +166,7 @@ def _container(path: Path, sandbox_id: str) -> ContainerRecord:
     values = read_json(path)
     try:
         return ContainerRecord(
-            id=_same(values["id"], path.stem.removeprefix("container-")),
+            id=_checked_id(values["id"], path.stem.removeprefix("container-")),
             sandbox_id=sandbox_id,
             config=_unpack(values["config"], cri.ContainerConfig),
             created_at=int(values["created_at"]),
@@ -190,9 +190,9 @@ def _image(values: Any) -> ContainerImage | None:
     return ContainerImage(**{**values, "layers": layers, "user": user, "volumes": volumes})
 
 
-def _same(found: Any, wanted: str) -> str:
+def _checked_id(found: Any, wanted: str) -> str:
     if found != wanted:
-        raise ValueError(f"it is of {found!r}")
+        raise ValueError(f"the record has the ID {found!r}, not {wanted!r}")
     return wanted
 
 

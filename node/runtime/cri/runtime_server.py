@@ -114,7 +114,7 @@ class RuntimeServer:
         for record in self._table.sandboxes():
             await self._network.restore(record.id, record.addresses, host_ports(record))
         await self._shim.start(self._config.shim_timeout)
-        # Threads start with the first folder to remove, not before.
+        # Threads start with the first directory to remove, not before.
         self._remover = ThreadPoolExecutor(1, thread_name_prefix="runtime-files")
         await self._streaming.start()
         self._server = self._serve(self._remover)
@@ -150,7 +150,7 @@ class RuntimeServer:
             ImageTable(self._config.images),
             store,
             Puller(store, remover, self._config.registries),
-            self._gives_own_roots,
+            self._has_mount_namespaces,
             {**DEFAULT_ENVIRONMENT, **self._config.environment}["PATH"],
         )
         containers = ContainerCalls(
@@ -182,7 +182,7 @@ class RuntimeServer:
         )
         return server
 
-    def _gives_own_roots(self) -> bool:
+    def _has_mount_namespaces(self) -> bool:
         return self._shim.capabilities.get("mount_namespace", "none") != "none"
 
     def _snapshot(self, processes: list[ProcessRecord]) -> None:
@@ -198,9 +198,9 @@ class RuntimeServer:
             await self._shim.delete_sandbox(sandbox_id)
 
     async def _drop_process(self, process_id: str) -> None:
-        log.warning("ending process %s, which belongs to no container", process_id)
+        log.warning("killing process %s, which belongs to no container", process_id)
         try:
             await self._shim.stop_process(process_id, 9, 0)
             await self._shim.forget(process_id)
         except (ShimError, ShimGone) as error:
-            log.error("process %s is left: %s", process_id, error)
+            log.error("cannot remove orphaned process %s: %s", process_id, error)

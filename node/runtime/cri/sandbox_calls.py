@@ -170,7 +170,7 @@ class SandboxCalls:
             raise CriError("failed_precondition", f"pod sandbox {record.id} is stopped")
         wrong = [port for port in request.port if not 0 < port < 65536]
         if wrong:
-            raise CriError("invalid_argument", f"{wrong[0]} is no port")
+            raise CriError("invalid_argument", f"{wrong[0]} is not a valid port")
         address = record.addresses[0] if record.addresses else record.socket_address or HOST
         pod = PodPorts(address, partial(self._processes, record.id), record.has_network_namespace)
         return cri.PortForwardResponse(url=self._streaming.forward_url(pod, request.port))

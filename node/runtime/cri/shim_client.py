@@ -104,7 +104,7 @@ class ShimClient:
     ) -> int:
         """Run a command on these descriptors, handing them over, and return its exit code.
 
-        Cancelling this call ends the command, as does the end of this process.
+        Canceling this call ends the command, as does the end of this process.
         """
         streams = [stdin, stdout, stderr]
         answer = await self._call_with(streams, "exec", id=process_id, spec=spec)
@@ -114,7 +114,7 @@ class ShimClient:
     async def attach(
         self, process_id: str, stdin: int, stdout: int, stderr: int, *, types: bool
     ) -> None:
-        """Connect these descriptors to a process's own, until it ends or this call is cancelled.
+        """Connect these descriptors to a process's own, until it ends or this call is canceled.
 
         Without `types` nothing is read from `stdin`.
         """
@@ -209,8 +209,8 @@ class ShimClient:
         hello = await self._read(reader)
         if hello.get("shim") != protocol.VERSION:
             raise ProtocolError(
-                f"it has version {hello.get('shim')!r}, this program {protocol.VERSION}: "
-                "restart the node, so that both are of one release"
+                f"the shim has version {hello.get('shim')!r}, but {protocol.VERSION} is required: "
+                "restart the node so that it runs the shim of this release"
             )
         self.capabilities = hello["capabilities"]
         writer.write(protocol.encode({"call": 0, "do": "watch"}))
@@ -238,7 +238,7 @@ class ShimClient:
     def _answered(self, message: dict[str, Any]) -> None:
         answer = self._waiting.get(message.get("call", -1))
         if answer is None or answer.done():
-            return  # The call was cancelled, or it is the answer to a `cancel`.
+            return  # The call was canceled, or it is the answer to a `cancel`.
         if "error" in message:
             error = message["error"]
             answer.set_exception(ShimError(error["code"], error["message"]))

@@ -68,7 +68,7 @@ def container_status(record: ContainerRecord, process: ProcessRecord | None) -> 
         status.exit_code = EXIT_UNKNOWN
         status.started_at = status.finished_at = record.created_at
         status.reason = STATUS_UNKNOWN
-        status.message = "the node's shim does not remember this container"
+        status.message = "the node's shim has no record of this container"
     return status
 
 

@@ -40,7 +40,7 @@ class OfficialImage:
     """Adds the program's compiled-in paths to a configuration file, so they are relocated too."""
 
 
-def _spell_out_nginx(text: str) -> str:
+def _add_nginx_paths(text: str) -> str:
     """Add nginx's default temporary and log paths to the `http` block of its main file."""
     kinds = "client_body", "fastcgi", "proxy", "scgi", "uwsgi"
     defaults = {f"{kind}_temp_path": f"/var/cache/nginx/{kind}" for kind in kinds}
@@ -89,7 +89,7 @@ _IMAGES = (
         },
         borrowed=("/etc/nginx/mime.types", "/etc/nginx/*_params"),
         configuration="/etc/nginx",
-        spell_out=_spell_out_nginx,
+        spell_out=_add_nginx_paths,
     ),
     OfficialImage(
         "httpd",

@@ -2,7 +2,7 @@
 
     shim                          child
     fork ---------------------------> own session, SIGKILL when the shim dies
-    write the process's record        mounts, user, output, working folder
+    write the process's record        mounts, user, output, working directory
     go (one byte) ------------------> exec
     end of file on `status` <-------- (closed by the exec: it runs)
     or a JSON object on `status` <--- what failed; then the child exits 126, 127 or 128
@@ -75,7 +75,7 @@ def fork(plan: ChildPlan) -> Child:
     try:
         pid = linux.fork()
         if pid == 0:
-            _become(plan, pid_write, go_read, status_write, calls_child)
+            _set_up_and_exec(plan, pid_write, go_read, status_write, calls_child)
     except OSError:
         for fd in (status_read, go_write, pid_read):
             os.close(fd)
@@ -103,7 +103,7 @@ def failure(report: bytes) -> str:
         return "the process ended while it was being set up"
 
 
-def _become(
+def _set_up_and_exec(
     plan: ChildPlan, pid_pipe: int, go: int, status: int, calls: socket.socket | None
 ) -> NoReturn:
     code, message = EXIT_SETUP, ""
@@ -120,15 +120,15 @@ def _become(
         resources.join_cgroup(cgroup, plan.spec)
         # Through /proc/self/fd, the working directory or the command could name the node's files.
         linux.close_all_but([go, status, *([calls.fileno()] if calls else [])])
-        # Before the user changes: the way to the folder may be closed to the new one.
+        # Before the user changes: the way to the directory may be closed to the new one.
         os.chdir(plan.spec.cwd)
         if calls is not None:
-            _have_sockets_watched(calls)
+            _send_seccomp_listener(calls)
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)
         if plan.namespaces is not None and any(map(_is_shim, _candidates(plan.spec))):
-            raise OSError(errno.EACCES, "the command leads to the runtime's own executable")
+            raise OSError(errno.EACCES, "the command resolves to the runtime's own executable")
         linux.forbid_tracing()  # This copy of the shim's memory has other pods' secrets.
         privileges.drop(plan.spec, switch_user=is_root)
         code, message = _exec(plan.spec)
@@ -154,7 +154,7 @@ def _isolate(plan: ChildPlan) -> None:
         plan.namespaces.enter_root()
 
 
-def _have_sockets_watched(calls: socket.socket) -> None:
+def _send_seccomp_listener(calls: socket.socket) -> None:
     """Send the shim a seccomp listener for socket calls; if unsupported, they go unredirected."""
     with contextlib.suppress(OSError):
         listener = seccomp.watch()

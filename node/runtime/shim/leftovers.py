@@ -35,7 +35,7 @@ def kill_leftovers(state_dir: Path) -> int:
     """SIGKILL every process that the shim of `state_dir` left; return how many.
 
     Blocks until they have ended, so that their ports are free. Call it when the shim is dead:
-    below a living one it ends all containers. A folder without state has no leftovers. Raises
+    below a living one it ends all containers. A directory without state has no leftovers. Raises
     StateError if the state is damaged, and then kills nothing.
     """
     files = ProcessFiles(state_dir)
@@ -75,7 +75,7 @@ def find(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> Iterator[S
         for entry in process_table.all_processes()
         if entry.state != "Z" and entry.pid != os.getpid()
     }
-    unused = _ids_never_used_twice(identity)
+    unused = _pids_not_reused(identity)
     for entry in living.values():
         record = sessions.get(entry.session)
         if record is not None and entry.start_ticks >= record.start_ticks:
@@ -93,7 +93,7 @@ def _is_marked(pid: int, identity: ShimIdentity) -> bool:
     return marker.startswith(identity.marker + "/")
 
 
-def _ids_never_used_twice(identity: ShimIdentity) -> bool:
+def _pids_not_reused(identity: ShimIdentity) -> bool:
     forks = process_table.forks_since_boot()
     if identity.forks < 0 or forks < 0:
         return False

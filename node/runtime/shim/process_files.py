@@ -71,7 +71,9 @@ class ProcessFiles:
         try:
             write_json(self._path(record.id), {"process": record.to_json()})
         except OSError as error:
-            log.error("process %s will not be remembered after a restart: %s", record.id, error)
+            log.error(
+                "cannot save process %s; a restart will lose its record: %s", record.id, error
+            )
 
     def delete(self, process_id: str) -> None:
         self._path(process_id).unlink(missing_ok=True)
@@ -153,12 +155,12 @@ def read_json(path: Path) -> dict[str, Any]:
     if values.get("version") != VERSION:
         raise StateError(
             f"{path} has version {values.get('version')!r} and this program reads {VERSION}: "
-            "use the program that wrote it, or remove its folder to begin without its pods"
+            "use the program that wrote it, or remove its directory to start without its pods"
         )
     return values
 
 
 def damaged(path: Path, why: str) -> StateError:
     return StateError(
-        f"{path} is damaged ({why}): remove this file, and what it describes is started afresh"
+        f"{path} is damaged ({why}): remove this file, and its process will be started again"
     )

@@ -37,12 +37,12 @@ EXIT_UNKNOWN = 255
 _LENGTH = struct.Struct(">I")
 HEADER_SIZE = _LENGTH.size
 
-#: The address of the unknown: `internal` is everything that has no better name.
+#: The shim's error codes. `internal` covers every error without a more specific code.
 ErrorCode = Literal["not_found", "exists", "invalid", "not_running", "start_failed", "internal"]
 
-#: Of mount events, as in mount_namespaces(7).
+#: The mount propagation modes, as in mount_namespaces(7).
 Propagation = Literal["private", "slave", "shared"]
-#: Whose PID namespace a process is in.
+#: Selects the PID namespace that a process runs in.
 Pids = Literal["container", "pod", "node", "target"]
 
 
@@ -60,7 +60,7 @@ class ShimError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Bind:
-    """One file or folder of the node that the process sees at `target`."""
+    """One file or directory of the node that the process sees at `target`."""
 
     source: str
     target: str

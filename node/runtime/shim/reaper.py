@@ -156,7 +156,9 @@ class Reaper:
 
     def _give_up(self, process: Supervised) -> None:
         if process.pid in self._ending:
-            log.error("remains of process %d (%s) do not end", process.pid, process.owner)
+            log.error(
+                "cannot kill the leftover processes of process %d (%s)", process.pid, process.owner
+            )
             self._finish(process)
 
     def _finish(self, process: Supervised) -> None:

@@ -173,7 +173,7 @@ class _Connection:
         if self.writer.is_closing():
             return
         if self.writer.transport.get_write_buffer_size() > UNSENT_LIMIT:
-            log.error("closing a connection that does not read")
+            log.error("closing the connection of a client that is not reading")
             self.writer.transport.abort()
             return
         self.writer.write(protocol.encode(message))

@@ -157,11 +157,11 @@ class Shim:
         )  # fmt: skip
         self._records[process_id] = record
         self._files.save(record)
-        record.message = await _let_go(forked.child, plan.spec, self._files.listeners)
+        record.message = await _release_child(forked.child, plan.spec, self._files.listeners)
         self._starting.discard(process_id)
         record.ran, record.started_at = not record.message, self._now()
         if process.ended.is_set():
-            self._settle(process)
+            self._record_exit(process)
         else:
             self._files.save(record)
         if record.message:
@@ -212,7 +212,7 @@ class Shim:
         timed_out = False
         try:
             async with asyncio.timeout(spec.timeout or None):
-                failure = await _let_go(forked.child, plan.spec, self._files.listeners)
+                failure = await _release_child(forked.child, plan.spec, self._files.listeners)
                 await process.ended.wait()
         except TimeoutError:
             timed_out, failure = True, ""
@@ -339,9 +339,9 @@ class Shim:
         if process.is_exec:
             self._execs.discard(process.pid)
         elif process.owner not in self._starting:
-            self._settle(process)
+            self._record_exit(process)
 
-    def _settle(self, process: Supervised) -> None:
+    def _record_exit(self, process: Supervised) -> None:
         """Record and report a process's exit, once nothing of it is left."""
         record = self._records[process.owner]
         assert process.exit_status is not None
@@ -382,7 +382,7 @@ def _same_file(one: str, other: str) -> bool:
         return False
 
 
-async def _let_go(made: child.Child, spec: ProcessSpec, records: ListenRecords) -> str:
+async def _release_child(made: child.Child, spec: ProcessSpec, records: ListenRecords) -> str:
     """Let a child exec, and return its error message, or "" if its command runs."""
     try:
         os.write(made.go, b"g")

@@ -40,7 +40,7 @@ OPEN_SECONDS = 30.0
 CLOSE_SECONDS = 10.0
 """Seconds for a SPDY client to close its connection, once everything is sent."""
 
-#: Given the channel, and what came on it; nothing: the client closed it.
+#: Called with a channel and the data received on it; empty data means the client closed it.
 OnData = Callable[[int, bytes], Awaitable[None]]
 
 

@@ -35,7 +35,7 @@ class PodPorts:
     async def connect(self, port: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connect to a port of the pod. Raises OSError, also on a timeout."""
         if not port.isdecimal() or not 0 < int(port) < 65536:
-            raise OSError(f"{port!r} is no port")
+            raise OSError(f"{port!r} is not a valid port")
         async with asyncio.timeout(CONNECT_SECONDS):
             for localhost in ("127.0.0.1", "::1") if self._own_namespace else ():
                 with contextlib.suppress(OSError):

@@ -17,11 +17,11 @@ from podling.node.runtime.streaming.command_clients import (
 from podling.node.runtime.streaming.process_streams import Descriptor, ProcessStreams, Wanted
 
 #: Runs the process on its standard input, output and error, which it closes; returns the exit code.
-#: To be cancelled ends the process. Raises CommandError.
+#: Canceling the call ends the process. Raises CommandError.
 Execute = Callable[[int, int, int], Awaitable[int]]
 
 
-#: Gives the terminal of a process a width and a height, in characters.
+#: Resizes a process's terminal to a width and height, in characters.
 Resize = Callable[[int, int], Awaitable[None]]
 
 

@@ -106,7 +106,7 @@ class SpdyConnection:
         except (OSError, asyncio.IncompleteReadError):
             return
         except struct.error:
-            raise SpdyError("a control frame that ends too early") from None
+            raise SpdyError("truncated control frame") from None
         finally:
             for stream in list(self._streams.values()):
                 await stream.abort()

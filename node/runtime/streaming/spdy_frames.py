@@ -132,11 +132,11 @@ class HeaderDecoder:
         except zlib.error as error:
             raise SpdyError(f"bad header block: {error}") from None
         if self._zlib.unconsumed_tail:
-            raise SpdyError(f"a header block of more than {HEADERS_MAX} bytes")
+            raise SpdyError(f"header block is larger than {HEADERS_MAX} bytes")
         try:
             return dict(_pairs(plain))
         except (struct.error, UnicodeDecodeError):
-            raise SpdyError("a header block that ends too early") from None
+            raise SpdyError("truncated header block") from None
 
 
 def _pairs(plain: bytes) -> list[tuple[str, str]]:

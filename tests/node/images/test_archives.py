@@ -63,7 +63,7 @@ def test_an_image_without_a_name_is_given_one(store: ImageStore, tmp_path: Path)
 
 def test_what_is_no_archive_is_refused(store: ImageStore, tmp_path: Path) -> None:
     (tmp_path / "a").write_text("no archive")
-    with pytest.raises(InvalidImage, match="is no archive of images"):
+    with pytest.raises(InvalidImage, match="is not an image archive"):
         archives.load(store, tmp_path / "a")
     with pytest.raises(InvalidImage, match="neither an OCI image layout nor"):
         archives.load(store, tmp_path)

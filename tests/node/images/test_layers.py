@@ -89,7 +89,7 @@ def test_nothing_is_written_outside(tmp_path: Path, name: str) -> None:
     [
         ({"a": link("a", "a"), "a/b": b""}, "[Tt]oo many levels"),
         ({"a": link("a", "gone", tarfile.LNKTYPE)}, "hard link to gone"),
-        ({"a/..": b""}, "an entry called"),
+        ({"a/..": b""}, "invalid entry name"),
     ],
 )
 def test_a_layer_that_makes_no_sense_is_refused(
@@ -112,7 +112,7 @@ def test_a_damaged_archive_is_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", [".wh...", ".wh..", ".wh."])
 def test_a_whiteout_cannot_remove_other_layers(tmp_path: Path, name: str) -> None:
-    with pytest.raises(InvalidImage, match="an entry called"):
+    with pytest.raises(InvalidImage, match="invalid entry name"):
         unpack(tmp_path, {"a": b"1"}, {name: b""})
     assert (tmp_path / "0/a").exists()
 

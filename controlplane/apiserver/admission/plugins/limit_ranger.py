@@ -16,8 +16,8 @@ from podling.kube.objects.pod_resources import LIMITS, REQUESTS
 from podling.kube.objects.quantity import Quantity
 from podling.kube.objects.resource_lists import ResourceList
 
-#: What is wrong: (type of the limit, resource, its bound, requests, limits) -> text, or nothing.
-#: Claims have no limits, which are None then, and have to say what they request.
+#: A check: (limit type, resource, bound, requests, limits) -> the violation text, if any.
+#: For claims, `limits` is None, and a request is required.
 Check = Callable[[str, str, Quantity, ResourceList, ResourceList | None], str]
 
 ANNOTATION = "kubernetes.io/limit-ranger"
@@ -38,20 +38,20 @@ class LimitRanger:
         if admission.kind != POD or not _is_limited(admission):
             return
         assert admission.obj is not None
-        for limit_range in self._of(admission):
+        for limit_range in self._ranges_for(admission):
             set_defaults(admission.obj, limit_range)
 
     async def validate(self, admission: Admission) -> None:
         if not _is_limited(admission):
             return
         assert admission.obj is not None
-        for limit_range in self._of(admission):
+        for limit_range in self._ranges_for(admission):
             texts = list(dict.fromkeys(violations(admission.kind.kind, admission.obj, limit_range)))
             if texts:
                 message = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
                 raise admission.forbidden(message)
 
-    def _of(self, admission: Admission) -> list[Object]:
+    def _ranges_for(self, admission: Admission) -> list[Object]:
         return sorted(self._ranges.all(admission.namespace), key=meta.name)
 
 
@@ -97,8 +97,8 @@ def violations(kind: str, obj: Object, limit_range: Object) -> Iterator[str]:
     if kind == _CLAIM:
         requests = resource_lists.parse((spec.get("resources") or {}).get(REQUESTS))
         for limit in _limits(limit_range, _CLAIM):
-            yield from _each(limit, "min", _too_little, requests, None)
-            yield from _each(limit, "max", _too_much, requests, None)
+            yield from _check_each(limit, "min", _min_violation, requests, None)
+            yield from _check_each(limit, "max", _max_violation, requests, None)
         return
     for limit in _limits(limit_range, _CONTAINER):
         for container in (*spec["containers"], *(spec.get("initContainers") or ())):
@@ -113,12 +113,12 @@ def violations(kind: str, obj: Object, limit_range: Object) -> Iterator[str]:
 
 
 def _violations(limit: Object, requests: ResourceList, limits: ResourceList) -> Iterator[str]:
-    yield from _each(limit, "min", _too_little, requests, limits)
-    yield from _each(limit, "max", _too_much, requests, limits)
-    yield from _each(limit, "maxLimitRequestRatio", _too_flexible, requests, limits)
+    yield from _check_each(limit, "min", _min_violation, requests, limits)
+    yield from _check_each(limit, "max", _max_violation, requests, limits)
+    yield from _check_each(limit, "maxLimitRequestRatio", _ratio_violation, requests, limits)
 
 
-def _each(
+def _check_each(
     limit: Object, field: str, check: Check, requests: ResourceList, limits: ResourceList | None
 ) -> Iterator[str]:
     for resource, bound in sorted(resource_lists.parse(limit.get(field)).items()):
@@ -126,7 +126,7 @@ def _each(
             yield text
 
 
-def _too_little(
+def _min_violation(
     of: str, resource: str, least: Quantity, requests: ResourceList, limits: ResourceList | None
 ) -> str:
     rule = f"minimum {resource} usage per {of} is {least}"
@@ -139,7 +139,7 @@ def _too_little(
     return ""
 
 
-def _too_much(
+def _max_violation(
     of: str, resource: str, most: Quantity, requests: ResourceList, limits: ResourceList | None
 ) -> str:
     """Check a maximum. `limits` is None for claims, which must then set a request instead."""
@@ -153,7 +153,7 @@ def _too_much(
     return ""
 
 
-def _too_flexible(
+def _ratio_violation(
     of: str, resource: str, most: Quantity, requests: ResourceList, limits: ResourceList | None
 ) -> str:
     rule = f"{resource} max limit to request ratio per {of} is {most}"

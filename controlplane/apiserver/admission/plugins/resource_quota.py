@@ -59,7 +59,9 @@ class ResourceQuota:
                 result = await self._try(admission, put, patient=patient)
                 if result is not None:
                     return result
-        raise errors.TooManyRequests(f"the quotas of namespace {admission.namespace} are busy")
+        raise errors.TooManyRequests(
+            f"too many concurrent quota updates in namespace {admission.namespace}"
+        )
 
     async def _try(self, admission: Admission, put: Put, *, patient: bool) -> WriteResult | None:
         """Make one attempt at the write. Returns None if another server changed a quota

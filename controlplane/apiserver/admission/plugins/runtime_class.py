@@ -31,7 +31,7 @@ class RuntimeClass:
             raise admission.forbidden(f"pod rejected: {text}")
         else:
             spec["overhead"] = overhead
-        _place(spec, found.get("scheduling") or {}, admission)
+        _merge_scheduling(spec, found.get("scheduling") or {}, admission)
 
     async def _class_of(self, spec: Object, admission: Admission) -> Object:
         name = spec.get("runtimeClassName")
@@ -43,7 +43,7 @@ class RuntimeClass:
         return found
 
 
-def _place(spec: Object, scheduling: Object, admission: Admission) -> None:
+def _merge_scheduling(spec: Object, scheduling: Object, admission: Admission) -> None:
     """Merge a RuntimeClass's node selector and tolerations into the pod spec.
 
     Raises errors.Forbidden if the node selectors conflict.

@@ -58,17 +58,23 @@ class ServiceAccount:
         if admission.subresource == "ephemeralcontainers" and admission.obj is not None:
             spec = admission.obj["spec"]
             added = {"ephemeralContainers": spec.get("ephemeralContainers")}
-            wrong = await self._unlisted(admission, spec.get("serviceAccountName"), added)
+            wrong = await self._unlisted_secret_error(
+                admission, spec.get("serviceAccountName"), added
+            )
         elif (pod := _new_pod(admission)) is None:
             return
         elif MIRROR in meta.annotations(pod):
             wrong = mirror_pod_error(pod["spec"])
         else:
-            wrong = await self._unlisted(admission, pod["spec"]["serviceAccountName"], pod["spec"])
+            wrong = await self._unlisted_secret_error(
+                admission, pod["spec"]["serviceAccountName"], pod["spec"]
+            )
         if wrong:
             raise errors.Forbidden(kind=POD, name=admission.name, message=wrong)
 
-    async def _unlisted(self, admission: Admission, name: str | None, spec: Object) -> str:
+    async def _unlisted_secret_error(
+        self, admission: Admission, name: str | None, spec: Object
+    ) -> str:
         """Return an error text if the service account does not allow the Secrets in `spec`, or
         "".
         """

@@ -27,7 +27,7 @@ def charge(
         if evaluator.matching(_amounts(quota, "hard")) and evaluator.is_for(quota, new)
     ]
     for quota in concerned:
-        if text := _unclear(quota, new, evaluator):
+        if text := _evaluation_error(quota, new, evaluator):
             raise admission.forbidden(text)
     if not concerned:
         return []
@@ -50,7 +50,7 @@ def charge(
     return charged
 
 
-def _unclear(quota: Object, obj: Object, evaluator: Evaluator) -> str:
+def _evaluation_error(quota: Object, obj: Object, evaluator: Evaluator) -> str:
     """Return the reason why the quota cannot be evaluated for the object, or "" if it can."""
     limited = evaluator.matching(_amounts(quota, "hard"))
     if missing := evaluator.missing(limited, obj):

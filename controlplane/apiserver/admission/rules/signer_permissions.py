@@ -1,7 +1,7 @@
 """Checks the permissions to approve, sign and attest for a certificate signer.
 
 Source: the section "Authorization" of the Kubernetes document "Certificates and Certificate Signing
-Requests", and kube-apiserver's plug-ins CertificateApproval, CertificateSigning,
+Requests", and kube-apiserver's plugins CertificateApproval, CertificateSigning,
 CertificateSubjectRestriction and ClusterTrustBundleAttest.
 """
 

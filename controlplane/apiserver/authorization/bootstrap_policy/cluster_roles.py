@@ -16,7 +16,7 @@ from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import 
 from podling.kube.objects.meta import Object
 
 AGGREGATED = ("admin", "edit", "view")
-"""ClusterRoles that aggregate the rules of all others labelled `aggregate-to-NAME`."""
+"""ClusterRoles that aggregate the rules of all others labeled `aggregate-to-NAME`."""
 
 AGGREGATE_TO: Mapping[str, str] = {
     "edit": "admin",
@@ -139,7 +139,7 @@ _FOR_PEOPLE: Mapping[str, Sequence[Object]] = {
 }  # fmt: skip
 
 _FOR_NODES: Mapping[str, Sequence[Object]] = {
-    # What of this concerns single objects, the node authoriser and NodeRestriction confine.
+    # What of this concerns single objects, the node authorizer and NodeRestriction confine.
     "system:node": [
         allow("create", "authentication.k8s.io", "tokenreviews"),
         allow("create", "authorization.k8s.io", "localsubjectaccessreviews subjectaccessreviews"),
@@ -300,7 +300,7 @@ CLUSTER_ROLE_BINDINGS: Mapping[str, Sequence[str]] = {
     "system:kube-dns": ["ServiceAccount kube-system/kube-dns"],
     "system:kube-scheduler": ["User system:kube-scheduler"],
     "system:monitoring": ["Group system:monitoring"],
-    # No subjects: nodes have an authoriser of their own.
+    # No subjects: nodes have an authorizer of their own.
     "system:node": [],
     "system:node-proxier": ["User system:kube-proxy"],
     "system:public-info-viewer": ["Group system:authenticated", "Group system:unauthenticated"],

@@ -71,10 +71,12 @@ class MessageBudget(grpc.aio.ServerInterceptor):
                 message = await anext(messages)
             share.grow(message.size)
         except TimeoutError:
-            text = f"the call's message did not come within {self._seconds:g} s"
+            text = f"the gRPC request message did not arrive within {self._seconds:g} s"
             await status_codes.abort(context, ApiError(text, code=408, reason="Timeout"))
         except StopAsyncIteration:
-            await status_codes.abort(context, errors.BadRequest("the call has no message"))
+            await status_codes.abort(
+                context, errors.BadRequest("the gRPC call has no request message")
+            )
         except ApiError as error:
             await status_codes.abort(context, error)
         return message.content

@@ -51,7 +51,7 @@ class ClusterReport:
     replicas: tuple[ReplicaReport, ...]
 
 
-#: The replica's driver reports its status.
+#: Returns the status of the local store replica.
 ReportCluster = Callable[[], Awaitable[ClusterReport]]
 
 

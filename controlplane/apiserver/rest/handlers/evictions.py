@@ -64,9 +64,9 @@ class Evictions:
         budget = await self._budget(pod)
         if budget is None:
             return True
-        if _is_harmless(pod, budget):
+        if _is_exempt_from_budget(pod, budget):
             return False
-        await self._spend(budget, pod, call)
+        await self._charge_budget(budget, pod, call)
         return True
 
     async def _delete(self, request: ObjectRequest, options: DeleteOptions, call: Call) -> None:
@@ -95,7 +95,7 @@ class Evictions:
             raise errors.ApiError(text, code=500, reason="")
         return found[0] if found else None
 
-    async def _spend(self, budget: Object, pod: Object, call: Call) -> None:
+    async def _charge_budget(self, budget: Object, pod: Object, call: Call) -> None:
         """Take one disruption from the budget, and record the pod in `status.disruptedPods`."""
 
         def change(old: Object) -> Object:
@@ -121,7 +121,7 @@ def _selects(budget: Object, pod: Object) -> bool:
     return selector is not None and label_selectors.readable(selector).matches(meta.labels(pod))
 
 
-def _is_harmless(pod: Object, budget: Object) -> bool:
+def _is_exempt_from_budget(pod: Object, budget: Object) -> bool:
     """Return whether the pod is not ready and may be evicted without charging the budget."""
     if pod_state.is_ready(pod):
         return False

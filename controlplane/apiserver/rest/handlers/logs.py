@@ -207,13 +207,13 @@ def node_address(node: Object) -> NodeAddress:
     port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port")
     if not host or not port:
         raise errors.ServiceUnavailable(
-            f"node {meta.name(node)} has not reported where its agent can be reached"
+            f"node {meta.name(node)} has not reported the address of its kubelet"
             " (a hollow node never does)"
         )
     # Anything else could choose the path of a request that is made with this server's certificate.
     if not _HOST.fullmatch(host):
         raise errors.ServiceUnavailable(
-            f"node {meta.name(node)} reports the address {host!r}: no host name or IP address"
+            f"node {meta.name(node)} reports the address {host!r}, which is not a host name or IP"
         )
     return NodeAddress(meta.name(node), host, port)
 
@@ -224,11 +224,11 @@ def refusal(status: int, text: str) -> errors.ApiError:
         return errors.BadRequest(text)
     if status == 404:
         return errors.ApiError(text or "the container has no log", code=404, reason="NotFound")
-    return errors.InternalError(f"the node agent answered with status {status}: {text}")
+    return errors.InternalError(f"the kubelet responded with status {status}: {text}")
 
 
 def unreachable(address: NodeAddress, error: BaseException) -> errors.ApiError:
     return errors.InternalError(
-        f"the agent of node {address.node} at {address.host}:{address.port} cannot be reached: "
+        f"the kubelet of node {address.node} at {address.host}:{address.port} cannot be reached: "
         f"{str(error) or type(error).__name__}"
     )

@@ -98,7 +98,7 @@ class KubeletClient:
         body: AsyncIterator[bytes] | None,
     ) -> AsyncIterator["_HttpAnswer"]:
         if self._session is None:
-            raise OSError("the client of this server is not running")
+            raise OSError("the API server's HTTP client is not running")
         try:
             async with asyncio.timeout(self._timeout):
                 response = await self._session.request(
@@ -124,7 +124,7 @@ class KubeletClient:
         self, address: NodeAddress, path: str, query: Mapping[str, str]
     ) -> AsyncIterator[LogStream]:
         if self._session is None:
-            raise OSError("the client of node agents is not running")
+            raise OSError("the kubelet client is not running")
         try:
             async with asyncio.timeout(self._timeout):
                 # A node could send us, with our certificate, to any path of the API.

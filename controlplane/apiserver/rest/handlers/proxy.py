@@ -130,7 +130,9 @@ class RestProxy:
         kv = await self._registry.get(resource, route.namespace, wanted.name)
         target = await self._target(encoded.load(resource.kind, kv), resource, wanted)
         target = replace(target, port=actual_port(target.host, target.port))
-        headers = {name: value for name, value in http.headers.items() if _passes(name)}
+        headers = {
+            name: value for name, value in http.headers.items() if _is_forwarded_header(name)
+        }
         path = f"{tail or '/'}{query}"
         if http_upgrade.is_upgrade(http.headers):
             return await self._upgrade(http, target, path, headers)
@@ -196,7 +198,7 @@ class RestProxy:
             answer = await opened.__aenter__()
         except (OSError, TimeoutError) as error:
             raise _unreachable(target, error) from error
-        kept = {name: value for name, value in answer.headers.items() if _passes(name)}
+        kept = {name: value for name, value in answer.headers.items() if _is_forwarded_header(name)}
         for name in ("content-length", "set-cookie"):
             kept.pop(name, None)
         content_type = kept.pop("content-type", "application/octet-stream")
@@ -243,7 +245,7 @@ async def _whole(body: bytes) -> AsyncIterator[bytes]:
     yield body
 
 
-def _passes(name: str) -> bool:
+def _is_forwarded_header(name: str) -> bool:
     return name not in KEPT_HERE and not name.startswith("impersonate-")
 
 

@@ -125,5 +125,5 @@ def _default_port(scheme: str) -> int:
 
 def _number(port: str) -> int:
     if not port.isdecimal() or not 0 < int(port) < 65536:
-        raise errors.BadRequest(f"{port!r} is no port number")
+        raise errors.BadRequest(f"{port!r} is not a port number")
     return int(port)

@@ -10,10 +10,10 @@ from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
 from podling.kube.objects.meta import Object
 
-#: Answers every verb that the kind has. Raises ApiError or StorageError.
+#: Handles every verb of the kind. Raises ApiError or StorageError.
 Handler = Callable[[ObjectRequest], Awaitable[ApiResponse]]
 
-#: The object that was posted, to what it is answered with. Raises ApiError or StorageError.
+#: Maps a posted object to the response object. Raises ApiError or StorageError.
 Answer = Callable[[ObjectRequest, Object, Call], Awaitable[Object]]
 
 

@@ -145,7 +145,7 @@ def _validate_expressions(spec: Object, path: str) -> list[FieldError]:
     return check(rules, spec, path)
 
 
-def _validate_purpose(spec: Object, path: str) -> list[FieldError]:
+def _require_validations_or_annotations(spec: Object, path: str) -> list[FieldError]:
     if spec.get("validations") or spec.get("auditAnnotations"):
         return []
     detail = "validations or auditAnnotations must contain at least one item"
@@ -175,7 +175,7 @@ class ValidatingAdmissionPolicyStrategy(_PolicyStrategy):
             maybe_one_of("failurePolicy", "Fail", "Ignore"),
             _PARAM_KIND,
             *_CONSTRAINTS,
-            _validate_purpose,
+            _require_validations_or_annotations,
             _validate_expressions,
             unique("auditAnnotations", "key"),
         ),

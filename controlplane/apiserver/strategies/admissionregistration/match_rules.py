@@ -31,7 +31,7 @@ SCOPES = ("*", "Cluster", "Namespaced")
 MAX_CONDITIONS = 64
 
 
-def _alone(field: str, called: str) -> Rule:
+def _wildcard_only_rule(field: str, called: str) -> Rule:
     """Return a rule that `*` must be the only entry of a list that contains it."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
@@ -69,12 +69,12 @@ def _validate_resources(rule: Object, path: str) -> list[FieldError]:
 
 RULE = (
     required("operations"),
-    _alone("operations", "operations"),
+    _wildcard_only_rule("operations", "operations"),
     values("operations", choice(*OPERATIONS)),
     required("apiGroups"),
-    _alone("apiGroups", "API groups"),
+    _wildcard_only_rule("apiGroups", "API groups"),
     required("apiVersions"),
-    _alone("apiVersions", "API versions"),
+    _wildcard_only_rule("apiVersions", "API versions"),
     values("apiVersions", _not_empty),
     required("resources"),
     values("resources", _not_empty),

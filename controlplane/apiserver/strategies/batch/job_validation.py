@@ -135,7 +135,7 @@ def _validate_failure_policy(spec: Object, path: str) -> list[FieldError]:
         for field in ("containers", "initContainers")
         for container in pod.get(field) or ()
     }
-    errors = _not_more(found, _MAX_RULES, f"{path}.rules")
+    errors = _validate_max_items(found, _MAX_RULES, f"{path}.rules")
     for index, rule in enumerate(found):
         where = f"{path}.rules[{index}]"
         errors += _required_choice(rule, "action", ACTIONS, where)
@@ -157,7 +157,7 @@ def _validate_failure_policy(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_patterns(patterns: Any, path: str) -> list[FieldError]:
-    errors = _not_more(patterns, _MAX_PATTERNS, path)
+    errors = _validate_max_items(patterns, _MAX_PATTERNS, path)
     for index, pattern in enumerate(patterns):
         errors += matches("type", names.qualified_name_errors)(pattern, f"{path}[{index}]")
         errors += _required_choice(pattern, "status", STATUSES, f"{path}[{index}]")
@@ -173,7 +173,7 @@ def _validate_exit_codes(codes: Object, path: str, containers: Any) -> list[Fiel
     where = f"{path}.values"
     if not values:
         errors.append(FieldError.invalid(where, values, "at least one value is required"))
-    errors += _not_more(values, _MAX_EXIT_CODES, where)
+    errors += _validate_max_items(values, _MAX_EXIT_CODES, where)
     for index, value in enumerate(values):
         if value == 0 and codes.get("operator") == "In":
             text = "must not be 0 for the In operator"
@@ -192,7 +192,7 @@ def _validate_success_policy(spec: Object, path: str) -> list[FieldError]:
     if spec.get("completionMode") != INDEXED:
         return [FieldError.invalid(path, policy, "requires indexed completion mode")]
     found, where = policy.get("rules") or (), f"{path}.rules"
-    errors = _not_more(found, _MAX_RULES, where)
+    errors = _validate_max_items(found, _MAX_RULES, where)
     if not found:
         text = "at least one rules must be specified when the successPolicy is specified"
         errors.append(FieldError.required(where, text))
@@ -235,5 +235,5 @@ def _required_choice(
     return [FieldError.required(f"{path}.{field}", f"valid values: [{listed}]")]
 
 
-def _not_more(values: Any, most: int, path: str) -> list[FieldError]:
+def _validate_max_items(values: Any, most: int, path: str) -> list[FieldError]:
     return [FieldError.too_many(path, len(values), most)] if len(values) > most else []

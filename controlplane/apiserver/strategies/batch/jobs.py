@@ -187,14 +187,14 @@ def _validate_completions(new: Object, old: Object) -> list[FieldError]:
 def _validate_template(new: Object, old: Object) -> list[FieldError]:
     """Check that the pod template is unchanged, except for a suspended Job's scheduling fields."""
     template, before = new["spec"].get("template") or {}, old["spec"].get("template") or {}
-    if _can_be_rearranged(old):
+    if _is_template_mutable(old):
         before = _with_new_directives(before, template)
     if rules.same(template, before):
         return []
     return [FieldError.invalid("spec.template", template, "field is immutable")]
 
 
-def _can_be_rearranged(job: Object) -> bool:
+def _is_template_mutable(job: Object) -> bool:
     status = job.get("status") or {}
     never_started = status.get("startTime") is None
     stopped = never_started or conditions.is_true(status.get("conditions"), "Suspended")

@@ -77,7 +77,7 @@ def _validate_request(request: str, path: str) -> list[FieldError]:
     return []
 
 
-def _validate_status_word(condition: Object, path: str) -> list[FieldError]:
+def _validate_condition_status(condition: Object, path: str) -> list[FieldError]:
     """Validate a condition's status, which must be True for the final condition types."""
     choices = ("True",) if condition.get("type") in FINAL else ("False", "True", "Unknown")
     return one_of("status", *choices)(condition, path)
@@ -93,7 +93,7 @@ def _validate_decisions(status: Object, path: str) -> list[FieldError]:
 
 
 _CONDITIONS = (
-    each("conditions", required("type"), _validate_status_word),
+    each("conditions", required("type"), _validate_condition_status),
     _validate_decisions,
     unique("conditions", "type"),
 )
@@ -104,7 +104,7 @@ def _of_type(request: Object, type_: str) -> list[Any]:
     return [condition for condition in found if condition.get("type") == type_]
 
 
-def _validate_decided(new: Object, old: Object, *, may_decide: bool) -> list[FieldError]:
+def _validate_final_conditions(new: Object, old: Object, *, may_decide: bool) -> list[FieldError]:
     """Check that no final condition is removed, and that only `/approval` approves or denies."""
     errors = []
     for type_ in FINAL:
@@ -146,7 +146,7 @@ def _certificate_error(pem: str) -> str:
     return "" if blocks else "must contain at least one CERTIFICATE PEM block"
 
 
-def _note_times(new: Object, old: Object, now: float) -> None:
+def _fill_condition_times(new: Object, old: Object, now: float) -> None:
     """Fill in `lastUpdateTime` and `lastTransitionTime` of the conditions."""
     written = timestamps.format_time(now)
     for condition in value_at(new, CONDITIONS) or ():
@@ -160,14 +160,14 @@ def _note_times(new: Object, old: Object, now: float) -> None:
 
 def approve(new: Object, old: Object, now: float) -> list[FieldError]:
     """Prepare a write to `/approval`, which changes only the conditions, and return its errors."""
-    _note_times(new, old, now)
+    _fill_condition_times(new, old, now)
     given = value_at(new, CONDITIONS)
     restore(new, old, "spec")
     new["status"] = {**(old.get("status") or {})}
     restore(new["status"], {"conditions": given} if given else {}, "conditions")
     errors = check(_CONDITIONS, new["status"], "status")
     errors += validate_metadata(new, CERTIFICATE_SIGNING_REQUEST, names.path_segment_errors)
-    return errors + _validate_decided(new, old, may_decide=True)
+    return errors + _validate_final_conditions(new, old, may_decide=True)
 
 
 class CertificateSigningRequestStrategy(DeclaredStrategy):
@@ -224,11 +224,11 @@ class CertificateSigningRequestStrategy(DeclaredStrategy):
             if len(places) == len(before):
                 for place, condition in zip(places, before, strict=True):
                     listed[place] = condition
-        _note_times(new, old, context.now)
+        _fill_condition_times(new, old, context.now)
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:
         return [
             *super().validate_status(new, old),
-            *_validate_decided(new, old, may_decide=False),
+            *_validate_final_conditions(new, old, may_decide=False),
             *_validate_certificate(new, old),
         ]

@@ -74,7 +74,7 @@ def _key_error(key: PublicKeyTypes) -> str:
     return _NO_KEY_TYPE
 
 
-def _proves(key: PublicKeyTypes, signature: bytes, message: bytes) -> bool:
+def _is_valid_signature(key: PublicKeyTypes, signature: bytes, message: bytes) -> bool:
     """Return whether `signature` is a valid signature of the message by this key."""
     try:
         if isinstance(key, ed25519.Ed25519PublicKey):
@@ -123,7 +123,7 @@ def _validate_public_key(spec: Object, path: str) -> list[FieldError]:
         detail = "must be a valid PKIX-serialized public key"
     if detail:
         return [FieldError.invalid(f"{path}.pkixPublicKey", encoded, detail)]
-    if _proves(key, proof, (spec.get("podUID") or "").encode()):
+    if _is_valid_signature(key, proof, (spec.get("podUID") or "").encode()):
         return []
     detail = "could not verify proof-of-possession signature"
     return [FieldError.invalid(f"{path}.proofOfPossession", OMIT_VALUE, detail)]

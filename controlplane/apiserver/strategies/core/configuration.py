@@ -18,7 +18,7 @@ SERVICE_ACCOUNT_NAME = "kubernetes.io/service-account.name"
 
 _FROZEN_TEXT = "field is immutable when `immutable` is set"
 
-#: Keys that a secret of a type must have.
+#: The keys that each type of Secret must have.
 _REQUIRED_KEYS = {
     "kubernetes.io/tls": ("tls.crt", "tls.key"),
     "kubernetes.io/dockercfg": (".dockercfg",),
@@ -46,7 +46,7 @@ class ConfigMapStrategy(BaseStrategy):
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         errors = super().validate_update(new, old)
-        return errors + _validate_frozen(new, old, ("data", "binaryData"))
+        return errors + _validate_immutable(new, old, ("data", "binaryData"))
 
 
 class SecretStrategy(BaseStrategy):
@@ -74,7 +74,7 @@ class SecretStrategy(BaseStrategy):
         errors = super().validate_update(new, old)
         if new.get("type") != old.get("type"):
             errors.append(FieldError.invalid("type", new.get("type"), IMMUTABLE))
-        return errors + _validate_frozen(new, old, ("data",))
+        return errors + _validate_immutable(new, old, ("data",))
 
 
 class ServiceAccountStrategy(BaseStrategy):
@@ -113,7 +113,7 @@ def _validate_secret_type(secret: Object) -> list[FieldError]:
     return []
 
 
-def _validate_frozen(new: Object, old: Object, fields: tuple[str, ...]) -> list[FieldError]:
+def _validate_immutable(new: Object, old: Object, fields: tuple[str, ...]) -> list[FieldError]:
     """Once an object is `immutable`, reject changes to that flag and to its data."""
     if not old.get("immutable"):
         return []

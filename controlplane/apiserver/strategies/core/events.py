@@ -34,13 +34,13 @@ class EventStrategy(BaseStrategy):
         about = (obj.get("involvedObject") or {}).get("namespace") or ""
         is_newer = bool(obj.get("eventTime"))
         errors = super().validate(obj)
-        if not _is_at_home(about, meta.namespace(obj), is_newer=is_newer):
+        if not _is_allowed_namespace(about, meta.namespace(obj), is_newer=is_newer):
             detail = "does not match event.namespace"
             errors.append(FieldError.invalid("involvedObject.namespace", about, detail))
         return errors + (_validate_reporter(obj) if is_newer else [])
 
 
-def _is_at_home(about: str, namespace: str, *, is_newer: bool) -> bool:
+def _is_allowed_namespace(about: str, namespace: str, *, is_newer: bool) -> bool:
     """Return whether an Event may be in `namespace`, given that its object is in `about`.
 
     Events about cluster-scoped objects belong in `default`; new-style ones may use `kube-system`.

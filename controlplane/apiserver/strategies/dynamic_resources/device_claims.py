@@ -272,12 +272,14 @@ def _extended_resource(name: str, path: str) -> list[FieldError]:
     is_own = domain == "kubernetes.io" or domain.endswith(".kubernetes.io")
     if slash and not is_own and not name.startswith("requests."):
         return (
-            [] if not names.qualified_name_errors(f"requests.{name}") else _not_extended(name, path)
+            []
+            if not names.qualified_name_errors(f"requests.{name}")
+            else _extended_name_error(name, path)
         )
-    return _not_extended(name, path)
+    return _extended_name_error(name, path)
 
 
-def _not_extended(name: str, path: str) -> list[FieldError]:
+def _extended_name_error(name: str, path: str) -> list[FieldError]:
     return [FieldError.invalid(path, name, "must be a valid extended resource name")]
 
 

@@ -201,10 +201,10 @@ class ResourceSliceStrategy(DeclaredStrategy):
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
-        _note_taints(obj, context)
+        _set_taint_times(obj, context)
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        _note_taints(new, context)
+        _set_taint_times(new, context)
         super().prepare_update(new, old, context)
 
     def warnings(self, obj: Object) -> list[str]:
@@ -217,7 +217,7 @@ class ResourceSliceStrategy(DeclaredStrategy):
         ]
 
 
-def _note_taints(obj: Object, context: WriteContext) -> None:
+def _set_taint_times(obj: Object, context: WriteContext) -> None:
     """Set `timeAdded` on each device taint that lacks it."""
     for device in items(obj.get("spec") or {}, "devices"):
         for taint in items(device, "taints"):

@@ -111,7 +111,7 @@ def _path_errors(path: str, is_free: bool) -> list[str]:
     return errors
 
 
-def _validate_purpose(spec: Object, path: str) -> list[FieldError]:
+def _require_backend_or_rules(spec: Object, path: str) -> list[FieldError]:
     if spec.get("rules") or spec.get("defaultBackend") is not None:
         return []
     detail = "either `defaultBackend` or `rules` must be specified"
@@ -129,7 +129,7 @@ class IngressStrategy(DeclaredStrategy):
     rules = (
         under(
             "spec",
-            _validate_purpose,
+            _require_backend_or_rules,
             value("defaultBackend", _validate_backend),
             each(
                 "rules",

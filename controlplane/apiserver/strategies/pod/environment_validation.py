@@ -10,7 +10,7 @@ from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
-#: What a variable may take from the pod itself, besides single labels and annotations.
+#: The pod fields that a variable's fieldRef may name, besides single labels and annotations.
 POD_FIELDS = (
     "metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName",
     "spec.serviceAccountName", "status.hostIP", "status.hostIPs", "status.podIP", "status.podIPs",
@@ -49,7 +49,7 @@ def validate_environment(
         if file := (variable.get("valueFrom") or {}).get("fileKeyRef"):
             errors += _validate_file(file, f"{path}.env[{index}].valueFrom.fileKeyRef", volumes)
     for index, source in enumerate(container.get("envFrom") or ()):
-        errors += _validate_source_of_many(source, f"{path}.envFrom[{index}]")
+        errors += _validate_env_from(source, f"{path}.envFrom[{index}]")
     return errors
 
 
@@ -150,7 +150,7 @@ def _validate_key_reference(reference: Object, path: str) -> list[FieldError]:
     return errors
 
 
-def _validate_source_of_many(source: Object, path: str) -> list[FieldError]:
+def _validate_env_from(source: Object, path: str) -> list[FieldError]:
     errors = []
     if prefix := source.get("prefix"):
         texts = names.environment_name_errors(prefix)

@@ -25,7 +25,7 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_defaults import containers_with_paths
 
-#: Statuses -> the containers they are about. Those for debugging never start again.
+#: Maps each status list to its container list. Ephemeral containers never restart.
 _STATUSES = {
     "containerStatuses": "containers",
     "initContainerStatuses": "initContainers",

@@ -23,7 +23,7 @@ def prepare_debugging(new: Object, old: Object) -> None:
     """Take the ephemeral containers from the request, and everything else from the old pod."""
     added = (new.get("spec") or {}).get("ephemeralContainers")
     spec = {**old["spec"], "ephemeralContainers": added}
-    _become(new, old, {name: value for name, value in spec.items() if value is not None})
+    _reset_with_spec(new, old, {name: value for name, value in spec.items() if value is not None})
 
 
 def prepare_resize(new: Object, old: Object) -> None:
@@ -34,19 +34,19 @@ def prepare_resize(new: Object, old: Object) -> None:
     for field in _LISTS:
         for container, wanted in zip(spec.get(field) or (), given.get(field) or (), strict=True):
             for part in ("resources", "resizePolicy"):
-                _take(container, wanted, part)
-    _take(spec, given, "resources")
+                _copy_field(container, wanted, part)
+    _copy_field(spec, given, "resources")
     default_pod_level_resources(spec)
-    _become(new, old, spec)
+    _reset_with_spec(new, old, spec)
 
 
-def _take(holder: Object, other: Object, field: str) -> None:
+def _copy_field(holder: Object, other: Object, field: str) -> None:
     holder.pop(field, None)
     if field in other:
         holder[field] = other[field]
 
 
-def _become(new: Object, old: Object, spec: Object) -> None:
+def _reset_with_spec(new: Object, old: Object, spec: Object) -> None:
     """Replace `new` with the old pod plus this spec, incrementing the generation if it changed."""
     metadata = dict(old["metadata"])
     metadata["generation"] = meta.generation(old) + (spec != old["spec"])
@@ -82,7 +82,7 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     if qos_class(spec) != qos_class(before):
         text = "Pod QOS Class may not change as a result of resizing"
         errors.append(FieldError.invalid("spec", (old.get("status") or {}).get("qosClass"), text))
-    if not _can_follow(old):
+    if not _node_supports_resize(old):
         text = "Pod running on node without support for resize"
         errors.append(FieldError.forbidden("spec", text))
     if order := _order_errors(spec, before):
@@ -90,7 +90,7 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     return errors + _resource_errors(spec, before)
 
 
-def _can_follow(pod: Object) -> bool:
+def _node_supports_resize(pod: Object) -> bool:
     """Return whether the node supports resizing: it then reports running containers' resources."""
     for status in (pod.get("status") or {}).get("containerStatuses") or ():
         if (status.get("state") or {}).get("running") is not None:
@@ -129,7 +129,7 @@ def _resource_errors(spec: Object, before: Object) -> list[FieldError]:
                     errors.append(FieldError.forbidden("spec", text))
                 continue
             errors += _removed(now, then, f"{path}.resources", "resource")
-            if not same(_rest(now), _rest(then)):
+            if not same(_immutable_resources(now), _immutable_resources(then)):
                 where, text = "spec", "only cpu and memory resources are mutable"
                 if field == "initContainers":
                     where = path
@@ -139,7 +139,7 @@ def _resource_errors(spec: Object, before: Object) -> list[FieldError]:
                 errors.append(FieldError.forbidden(where, text))
     now, then = spec.get("resources") or {}, before.get("resources") or {}
     errors += _removed(now, then, "spec.resources", "pod-level resource")
-    if not same(_rest(now), _rest(then)):
+    if not same(_immutable_resources(now), _immutable_resources(then)):
         text = "only cpu and memory resources are mutable at pod-level"
         errors.append(FieldError.forbidden("spec", text))
     return errors
@@ -153,7 +153,7 @@ def _removed(now: Object, then: Object, path: str, word: str) -> list[FieldError
     ]
 
 
-def _rest(resources: Object) -> Object:
+def _immutable_resources(resources: Object) -> Object:
     """Return the parts of a container's resources that a resize may not change."""
     rest = {"claims": resources.get("claims")}
     for part in ("requests", "limits"):

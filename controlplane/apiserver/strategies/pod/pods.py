@@ -34,7 +34,7 @@ from podling.kube.objects.pod_defaults import (
 from podling.kube.objects.qos import qos_class
 
 
-def _bare(spec: Object, path: str) -> list[FieldError]:
+def _validate_on_create(spec: Object, path: str) -> list[FieldError]:
     """Reject what a new pod may not have: ephemeral containers, or a node while it is gated."""
     errors = []
     if spec.get("ephemeralContainers"):
@@ -80,7 +80,7 @@ class PodStrategy(BaseStrategy):
             *validate_pod_annotations(obj, "metadata.annotations"),
             *validate_profiles_match(obj, "spec"),
             *validate_ephemeral_claim_names(obj),
-            *_bare(spec, "spec"),
+            *_validate_on_create(spec, "spec"),
         ]
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:

@@ -23,7 +23,7 @@ _SYSCTL_TEXT = (
     "must have at most 253 characters and match regex "
     r"^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$"
 )
-#: Kernel parameters that belong to a namespace which the pod may share with its node.
+#: The sysctls that belong to a namespace which the pod may share with its node.
 _SHARED_SYSCTLS = (
     ("hostNetwork", ("net.",)),
     ("hostIPC", ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")),

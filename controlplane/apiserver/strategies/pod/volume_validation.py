@@ -86,7 +86,7 @@ def _directory(source: Object, path: str) -> list[FieldError]:
 _CLAIM_NAME = "persistentVolumeClaim.claimName"
 _SECRET_NAME = under("secretRef", required("name"))
 
-#: What each source of a volume must say: the same as in a PersistentVolume, unless it is listed.
+#: The rules for each volume source. Sources not listed follow the PersistentVolume rules.
 _SOURCES: dict[str, tuple[Rule, ...]] = {
     **persistent_volume_sources.SOURCES,
     "secret": (required("secretName"), mode("defaultMode"), key_files),

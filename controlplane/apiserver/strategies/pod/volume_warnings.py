@@ -59,12 +59,12 @@ def _overlaps(files: Iterable[File]) -> Iterator[str]:
     for given, source in files:
         path = given.rstrip("/")
         for other, other_source in seen:
-            if path and other and _is_one_below(path, other):
+            if path and other and _paths_overlap(path, other):
                 yield f"{_show(path, source)} with {_show(other, other_source)}"
         seen.append((path, source))
 
 
-def _is_one_below(path: str, other: str) -> bool:
+def _paths_overlap(path: str, other: str) -> bool:
     """Return whether two paths are equal, or one lies below the other."""
     return f"{path}/".startswith(f"{other}/") or f"{other}/".startswith(f"{path}/")
 

@@ -151,12 +151,12 @@ class CSINodeStrategy(DeclaredStrategy):
         before = {driver.get("name"): driver for driver in items(old["spec"], "drivers")}
         for driver in items(new["spec"], "drivers"):
             known = before.get(driver.get("name"))
-            if known is not None and not same(_lasting(driver), _lasting(known)):
+            if known is not None and not same(_immutable_fields(driver), _immutable_fields(known)):
                 errors.append(FieldError.invalid("spec.drivers", driver, IMMUTABLE))
         return errors
 
 
-def _lasting(driver: Object) -> Object:
+def _immutable_fields(driver: Object) -> Object:
     return {field: found for field, found in driver.items() if field != "allocatable"}
 
 

@@ -132,11 +132,11 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
-        _agree_on_source(obj["spec"], {})
+        _sync_data_source(obj["spec"], {})
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
         super().prepare_update(new, old, context)
-        _agree_on_source(new["spec"], old.get("spec") or {})
+        _sync_data_source(new["spec"], old.get("spec") or {})
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         errors, before, after = super().validate_update(new, old), old["spec"], new["spec"]
@@ -144,7 +144,7 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
             errors.append(FieldError.forbidden("spec", _FROZEN))
         errors += immutable(after, before, ("volumeMode",))
         errors += _validate_class_annotation(new, old)
-        return errors + _validate_smaller(new, old) + _validate_attributes(new, old)
+        return errors + _validate_reduced_request(new, old) + _validate_attributes(new, old)
 
     def warnings(self, obj: Object) -> list[str]:
         warnings = []
@@ -177,7 +177,7 @@ def _validate_class_annotation(new: Object, old: Object) -> list[FieldError]:
     return [FieldError.invalid(path, after or "", "field is immutable")]
 
 
-def _agree_on_source(spec: Object, before: Object) -> None:
+def _sync_data_source(spec: Object, before: Object) -> None:
     """Fill in `dataSource` from `dataSourceRef`, or the reverse.
 
     Values that `dataSource` has always ignored are still ignored.
@@ -213,7 +213,7 @@ def _fixed(claim: Object, old: Object) -> Any:
     return spec
 
 
-def _validate_smaller(new: Object, old: Object) -> list[FieldError]:
+def _validate_reduced_request(new: Object, old: Object) -> list[FieldError]:
     """Allow a smaller storage request, to retry a failed expansion, only above the capacity."""
     size, before = value_at(new, STORAGE), value_at(old, STORAGE)
     if size is None or before is None or quantity.parse(size) >= quantity.parse(before):

@@ -56,7 +56,7 @@ def driver_name(name: str, path: str) -> list[FieldError]:
     return errors + [FieldError.invalid(path, name, error) for error in texts]
 
 
-def _no_steps_back(path: str, where: str) -> list[FieldError]:
+def _validate_no_backsteps(path: str, where: str) -> list[FieldError]:
     steps = path.split("/")
     return [FieldError.invalid(where, path, "must not contain '..'")] if ".." in steps else []
 
@@ -219,11 +219,11 @@ SOURCES: Mapping[str, tuple[Rule, ...]] = {
     ),
     "hostPath": (
         *_needs("path"),
-        value("path", _no_steps_back),
+        value("path", _validate_no_backsteps),
         maybe_one_of("type", *HOST_PATH_TYPES),
     ),
     "iscsi": (*iscsi_rules("must be valid format"), under("secretRef", required("name"))),
-    "local": (*_needs("path"), value("path", _no_steps_back)),
+    "local": (*_needs("path"), value("path", _validate_no_backsteps)),
     "nfs": (*_needs("server", "path"), _absolute),
     "photonPersistentDisk": _needs("pdID"),
     "portworxVolume": _needs("volumeID"),

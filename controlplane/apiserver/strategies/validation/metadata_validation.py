@@ -10,7 +10,7 @@ from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
-#: Says what is wrong with a name; [] if nothing is.
+#: Validates a name and returns the error texts; [] if it is valid.
 NameRule = Callable[[str], list[str]]
 
 TOTAL_ANNOTATION_BYTES = 256 * 1024

@@ -31,7 +31,7 @@ _STANDARD = QUOTA_RESOURCES | {"storage"}
 _HUGE_PAGES = "hugepages-"
 _NATIVE = "kubernetes.io/"
 
-#: Says what is wrong with the name of a resource at a path.
+#: Validates a resource name at a field path and returns the errors.
 NameRule = Callable[[str, str], list[FieldError]]
 
 

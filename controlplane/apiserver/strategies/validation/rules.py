@@ -20,7 +20,7 @@ from podling.controlplane.apiserver.strategies.validation.metadata_validation im
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
-#: (object, its path) -> what is wrong with it.
+#: A validation rule: (object, its field path) -> field errors.
 Rule = Callable[[Object, str], list[FieldError]]
 
 

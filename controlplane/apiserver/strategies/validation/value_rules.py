@@ -14,7 +14,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import Rule, joi
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
-#: (value, its path) -> what is wrong with it.
+#: A validation rule: (value, its field path) -> field errors.
 Check = Callable[[Any, str], list[FieldError]]
 
 

@@ -55,7 +55,7 @@ def _try(way: Way) -> str:
     with os.fdopen(read, "rb") as pipe:
         answer = pipe.read()
     os.waitpid(pid, 0)
-    return "" if answer == b"ok" else answer.decode(errors="replace") or "the trial died"
+    return "" if answer == b"ok" else answer.decode(errors="replace") or "the probe process died"
 
 
 def _trial(way: Way, answer: int) -> NoReturn:

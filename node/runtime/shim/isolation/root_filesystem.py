@@ -115,7 +115,9 @@ def _attach(volume: _Volume) -> None:
     is_directory = stat.S_ISDIR(os.fstat(volume.tree).st_mode)
     overlays.make_mount_point(target, is_file=not is_directory)
     if os.path.isdir(target) != is_directory:
-        raise _cannot_mount(volume.bind, "one is a file and the other a directory")
+        raise _cannot_mount(
+            volume.bind, "one of source and target is a file, the other a directory"
+        )
     linux.attach_tree(volume.tree, target)
     for path in volume.masked:
         _mask(path)

@@ -86,18 +86,23 @@ class SocketKeeper:
 
     def _decide(self, call: Call) -> None:
         try:
-            error = self._carry_out(call)
+            error = self._handle_call(call)
         except (OSError, ValueError) as reason:
             if isinstance(reason, PermissionError) and not self._warned:
                 self._warned = True
-                log.warning("sockets of pid %d do not get %s: %s", call.pid, self._pod, reason)
+                log.warning(
+                    "cannot redirect the sockets of pid %d to pod address %s: %s",
+                    call.pid,
+                    self._pod,
+                    reason,
+                )
             error = None
         if error is None:
             seccomp.proceed(self._listener, call)
         else:
             seccomp.answer(self._listener, call, error)
 
-    def _carry_out(self, call: Call) -> int | None:
+    def _handle_call(self, call: Call) -> int | None:
         """Handle an intercepted call. Returns its errno, or None to let the kernel run it.
 
         Raises OSError.
@@ -113,7 +118,7 @@ class SocketKeeper:
                 return None
             with contextlib.suppress(PermissionError), _duplicate(call) as own:
                 return self._bind(own, wanted)
-            found = self._bind_blindly(wanted)
+            found = self._guess_bind_address(wanted)
         elif call.name == "connect" and wanted.ipv4 == self._machine:
             with _duplicate(call) as own:
                 return _connect_to_machine(own, wanted)
@@ -155,7 +160,7 @@ class SocketKeeper:
             return error.errno or errno.EINVAL
         return 0
 
-    def _bind_blindly(self, wanted: Address) -> Address:
+    def _guess_bind_address(self, wanted: Address) -> Address:
         """Choose a bind address when sockets cannot be inspected, as in Docker without
         CAP_SYS_PTRACE.
 

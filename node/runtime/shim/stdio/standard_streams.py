@@ -21,7 +21,9 @@ class Descriptors:
     def take(self) -> tuple[int, int, int]:
         """Hand the three descriptors over to the caller. Raises ShimError if some are missing."""
         if len(self.numbers) != 3:
-            raise ShimError("invalid", f"{len(self.numbers)} descriptors came instead of 3")
+            raise ShimError(
+                "invalid", f"{len(self.numbers)} file descriptors were received instead of 3"
+            )
         (stdin, stdout, stderr), self.numbers = self.numbers, ()
         return stdin, stdout, stderr
 

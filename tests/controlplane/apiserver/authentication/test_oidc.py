@@ -172,6 +172,6 @@ async def test_the_provider_is_reached_through_the_proxy(monkeypatch, issuer, cl
         monkeypatch.setenv("HTTPS_PROXY", f"ann:secret@{HOST}:{proxy.sockets[0].getsockname()[1]}")
         monkeypatch.setenv("NO_PROXY", "other.example")
         tokens = OidcTokens(OidcConfig(issuer, "podling", signing_algs=("ES256",)), [], lambda: NOW)
-        with pytest.raises(InvalidToken, match=r"the proxy answered 403$"):
+        with pytest.raises(InvalidToken, match=r"the proxy returned 403$"):
             await tokens.authenticate(TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": claimed}), [])
     assert asked == [f"{issuer.removeprefix('https://')}:443"]

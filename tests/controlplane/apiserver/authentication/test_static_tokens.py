@@ -31,7 +31,7 @@ async def test_a_file_lists_tokens_with_their_users() -> None:
         ("a,b", "line 1 must have at least 3 columns .* found 2"),
         ("a,b,c\n,b,c", "line 2 has no token"),
         ("a,,c", "line 1 has no user name"),
-        ("a,b,c\na,d,e", "line 2 has a token that an earlier line has"),
+        ("a,b,c\na,d,e", "line 2 repeats the token of an earlier line"),
     ],
 )
 def test_a_line_that_cannot_be_understood_is_named(text: str, message: str) -> None:

@@ -275,7 +275,7 @@ async def test_a_node_cannot_turn_an_exec_into_another_request(
     async with admin.get(f"{PODS}/a/exec?command=ls", headers=upgrade) as answer:
         message = (await answer.json())["message"]
         assert "gitVersion" not in message
-        assert (answer.status, "no host name or IP address" in message) == (503, True)
+        assert (answer.status, "is not a host name or IP" in message) == (503, True)
 
 
 async def _bind_to_node(admin: aiohttp.ClientSession, port: int, host: str = HOST) -> None:

@@ -11,9 +11,9 @@ from podling.controlplane.apiserver.storage.interface import Unavailable
 @pytest.mark.parametrize(
     ("said", "meant"),
     [
-        ("Unwrap failed (TSI_DATA_CORRUPTED)", "requires a client certificate"),
-        ("routines:OPENSSL_internal:CERTIFICATE_VERIFY_FAILED: unable to", "has not signed"),
-        ("routines:OPENSSL_internal:WRONG_VERSION_NUMBER", "its URL is http, not https"),
+        ("Unwrap failed (TSI_DATA_CORRUPTED)", "may require a client certificate"),
+        ("routines:OPENSSL_internal:CERTIFICATE_VERIFY_FAILED: unable to", "is not signed"),
+        ("routines:OPENSSL_internal:WRONG_VERSION_NUMBER", "use an http URL, not https"),
         ("Connection refused", "Connection refused"),
     ],
 )

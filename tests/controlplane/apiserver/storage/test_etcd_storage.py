@@ -159,7 +159,7 @@ async def test_who_writes_to_a_watch_while_it_is_closed_goes_on() -> None:
             await asyncio.sleep(0)
             assert not writing.done()
             await watch.close()
-            with pytest.raises(Unavailable, match="the watch is over: it was closed"):
+            with pytest.raises(Unavailable, match="the watch was closed"):
                 await writing
 
 

@@ -87,7 +87,7 @@ async def test_a_port_may_be_named_and_headers_given(prober: Prober, web_port: i
 async def test_who_does_not_answer_in_time_has_failed(prober: Prober, web_port: int) -> None:
     question = {"httpGet": {"port": web_port, "path": "/slow"}}
     answer = await prober.ask(question, target(), 0.05)
-    assert (answer.success, answer.output) == (False, "no answer within 0.05s")
+    assert (answer.success, answer.output) == (False, "no response within 0.05s")
 
 
 async def test_where_nobody_listens_a_probe_fails_and_says_so(

@@ -14,9 +14,7 @@ async def node_object(of: Node) -> Object:
 
 async def test_a_node_registers_and_waits_for_its_range_of_addresses(idle_node: Node) -> None:
     await idle_node.start_kubelet()
-    await idle_node.until(
-        lambda: _message_has(idle_node, "no range of pod addresses"), "the reason to be told"
-    )
+    await idle_node.until(lambda: _message_has(idle_node, "no pod CIDR"), "the reason to be told")
     assert condition(await node_object(idle_node), "Ready") == "False"
     await idle_node.assign_pod_cidr("127.9.70.0/24")
     await idle_node.until(lambda: _is_ready(idle_node), "Ready")

@@ -147,7 +147,7 @@ def test_nothing_is_mounted_from_the_directory_of_the_cluster(tmp_path: Path, pa
         (with_volume(persistentVolumeClaim={}), claimed("hostPath", source)),
         (with_volume(persistentVolumeClaim={}), claimed("local", source)),
     ):
-        with pytest.raises(MissingReferenceError, match="the cluster's own directory"):
+        with pytest.raises(MissingReferenceError, match="the cluster's data directory"):
             set_up(tmp_path, of, sources)
 
 
@@ -160,7 +160,7 @@ def test_a_sub_path_is_made_and_may_not_leave_the_volume(tmp_path: Path) -> None
     outside = tmp_path / "outside"
     outside.mkdir()
     (path / "out").symlink_to(outside)
-    with pytest.raises(MissingReferenceError, match="leads out"):
+    with pytest.raises(MissingReferenceError, match="outside the volume"):
         set_up(tmp_path, with_volume({"subPath": "out/made"}, emptyDir={}))
     assert not list(outside.iterdir())
 
@@ -181,11 +181,11 @@ def test_a_sub_path_is_made_and_may_not_leave_the_volume(tmp_path: Path) -> None
         ({"projected": {"sources": [{"newest": {}}]}}, "not supported"),
         (
             {"projected": {"sources": [{"podCertificate": CERTIFICATE}]}},
-            "there is no certificate of the signer a.io/s",
+            "no certificate has been issued by the signer a.io/s",
         ),
         (
             {"projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}},
-            "there is no token",
+            "no service account token",
         ),
     ],
 )

@@ -159,7 +159,7 @@ async def test_a_localhost_seccomp_profile_is_applied(node: Node, level: str) ->
         ("process", {"security": {"readonly_rootfs": True}}, "no read-only root"),
         ("", {"security": {"seccomp": {"profile_type": "Localhost", "localhost_ref": "/gone"}}},
          'cannot load seccomp profile "/gone"'),
-        ("", {"mounts": [{"host_path": "/etc/passwd", "container_path": "/usr"}]}, "one is a file"),
+        ("", {"mounts": [{"host_path": "/etc/passwd", "container_path": "/usr"}]}, "is a file"),
     ],
 )  # fmt: skip
 async def test_what_cannot_be_done_is_refused(
@@ -246,7 +246,7 @@ async def test_a_pods_init_reveals_nothing_and_is_replaced_when_killed(node: Nod
 
 
 async def test_sysctls_change_the_pod_only(node: Node) -> None:
-    with pytest.raises(grpc.aio.AioRpcError, match="in no namespace of the pod"):
+    with pytest.raises(grpc.aio.AioRpcError, match="not namespaced for this pod"):
         await pod(node, sysctls={"kernel.ostype": "a"})
     await require(node, "ipc_sysctls")
     sandbox = await pod(node, sysctls={"kernel.msgmax": "4321"})

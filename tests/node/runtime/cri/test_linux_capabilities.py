@@ -37,5 +37,5 @@ def test_a_privileged_container_keeps_all() -> None:
 
 
 def test_an_unknown_one_is_refused_by_name() -> None:
-    with pytest.raises(CriError, match="no capability is called FLY"):
+    with pytest.raises(CriError, match="unknown capability: FLY"):
         kept(["FLY"], [])

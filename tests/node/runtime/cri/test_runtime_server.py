@@ -101,7 +101,7 @@ async def test_a_command_that_cannot_run_fails_the_start_and_says_so_later_too(n
     assert re.fullmatch(text, ended.message)
     assert ("STARTED", container) not in node.seen()
     await refused(
-        node.start_container(container), grpc.StatusCode.FAILED_PRECONDITION, "started before"
+        node.start_container(container), grpc.StatusCode.FAILED_PRECONDITION, "already been started"
     )
 
 

@@ -42,5 +42,5 @@ def test_other_bytes_are_refused_in_words(block: bytes) -> None:
 def test_a_bomb_costs_no_more_than_its_bound() -> None:
     bomb = zlib.compressobj(zdict=frames.DICTIONARY)
     block = bomb.compress(bytes(50_000_000)) + bomb.flush(zlib.Z_SYNC_FLUSH)
-    with pytest.raises(SpdyError, match="more than"):
+    with pytest.raises(SpdyError, match="larger than"):
         HeaderDecoder().decode(block)
