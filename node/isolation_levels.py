@@ -17,7 +17,7 @@ LEVELS: Final = (PROCESS, SANDBOXED, CONTAINER)
 
 
 class Feature(enum.StrEnum):
-    """Something that a pod can ask for and a level can lack."""
+    """A pod feature that an isolation level may be unable to provide."""
 
     NAMESPACES = enum.auto()
     """Mount, PID, IPC and UTS namespaces."""

@@ -31,7 +31,8 @@ class ApiCoreConfig:
     service_range: str
     """The CIDR of cluster IPs, such as `127.5.0.0/18`."""
     cluster_dns: str = field(default="", kw_only=True)
-    """The address of the Service `kube-system/kube-dns`; empty: it is not created."""
+    """The cluster IP of the Service `kube-system/kube-dns`; if empty, the Service is not created.
+    """
     client_ca: str = field(default="", kw_only=True)
     """The CA bundle (PEM) that verifies client certificates, to publish; empty: there is none."""
     advertised: Endpoint | None = None

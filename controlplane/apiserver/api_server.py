@@ -87,7 +87,9 @@ class ApiServer:
         self.http.disconnect(self.core.authentication.callers.is_revoked)
 
     async def stop(self) -> None:
-        """Leave the endpoints, end watches, drain requests, then release everything."""
+        """Leave the endpoints of the Service `kubernetes`, end watches, drain requests, then
+        release everything.
+        """
         await self.core.withdraw()
         self.core.end_watches()
         # Watches end in their own tasks, which write the end of their answers.

@@ -48,7 +48,7 @@ class EventBatches:
         self._ids = ids
 
     async def create(self, user: User, events: Sequence[Object]) -> bool:
-        """Store at most `TRANSACTION_MAX` Events, which are consumed; refused ones are logged.
+        """Store at most `TRANSACTION_MAX` Events, which may be modified; rejected ones are logged.
 
         Returns False if the transaction failed or its outcome is unknown.
         """

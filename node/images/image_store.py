@@ -209,7 +209,7 @@ class ImageStore:
 
     @contextlib.contextmanager
     def new_blob(self, digest: str) -> Iterator[BinaryIO]:
-        """A file that becomes the blob when the block ends without an error.
+        """Yield a file to write to, which becomes the blob if the block ends without an error.
 
         Raises InvalidImage if what was written has another digest.
         """

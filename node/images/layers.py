@@ -143,7 +143,7 @@ class _Hashing:
         self._digest = hashlib.sha256()
         self._padding = tarfile.BLOCKSIZE
         self.allowed = HEADER_LIMIT
-        """Bytes that may still be read."""
+        """The number of archive bytes that may still be read."""
 
     def read(self, size: int) -> bytes:
         data = self._source.read(size)

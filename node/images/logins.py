@@ -20,7 +20,7 @@ class Credentials:
     username: str = ""
     password: str = ""
     registry_token: str = ""
-    """A bearer token to be sent as it is."""
+    """A registry bearer token, sent unchanged."""
     identity_token: str = ""
     """An OAuth 2 refresh token, for which the registry's token server gives a bearer token."""
 

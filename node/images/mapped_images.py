@@ -44,5 +44,5 @@ class MappedImage(tuple[str, ...]):
 
 
 def substitute(argv: Sequence[str], paths: Mapping[str, Sequence[str]]) -> tuple[str, ...]:
-    """`argv`, with its program replaced if it is one of `paths`."""
+    """Return `argv`, with its program replaced by the mapped command if it is one of `paths`."""
     return (*paths.get(argv[0], argv[:1]), *argv[1:]) if argv else ()

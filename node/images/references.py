@@ -51,7 +51,7 @@ class Reference:
         return self.digest or self.tag
 
     def at(self, digest: str) -> "Reference":
-        """The same repository by digest."""
+        """Return the reference to the same repository, pinned to a digest."""
         return replace(self, tag="", digest=digest)
 
     def __str__(self) -> str:
@@ -81,7 +81,7 @@ def parse(text: str) -> Reference:
 
 
 def familiar(reference: Reference) -> str:
-    """The shortest name that means the same: `nginx:1.27`, not docker.io/library/nginx:1.27."""
+    """Return the short form of the image name: `nginx:1.27`, not docker.io/library/nginx:1.27."""
     text = str(reference)
     for implied in (f"{DEFAULT_REGISTRY}/library/", f"{DEFAULT_REGISTRY}/"):
         text = text.removeprefix(implied)

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 from podling.node.images.references import DEFAULT_REGISTRY, DOMAIN, Reference
 
 HOSTS: Final = {DEFAULT_REGISTRY: "registry-1.docker.io"}
-"""Registries that live at another address than their name."""
+"""Registries whose API is at a different address than their name."""
 ALL: Final = "*"
 
 _MIRROR = re.compile(rf"(?:({DOMAIN}|\*)=)?(?:(https?)://)?({DOMAIN})((?:/[\w.-]+)*)/?")
@@ -25,7 +25,7 @@ _MIRROR = re.compile(rf"(?:({DOMAIN}|\*)=)?(?:(https?)://)?({DOMAIN})((?:/[\w.-]
 
 @dataclass(frozen=True, slots=True)
 class Mirror:
-    """A registry that has the images of another."""
+    """A registry mirror, which serves the images of another registry."""
 
     registry: str
     scheme: str

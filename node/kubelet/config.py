@@ -69,7 +69,7 @@ class KubeletConfig:
     clock_check_interval: float = clock_jumps.INTERVAL
     """Seconds between checks for a jump of the wall clock."""
     capacity: Mapping[str, str] = field(default_factory=dict)
-    """Amounts that replace those of the machine, such as `cpu: "4"`."""
+    """Overrides of the machine's detected capacity, such as `cpu: "4"`."""
     hidden_directory: Path | None = None
     """The directory with the cluster's keys, in which no hostPath volume may lie."""
     secrets_in_memory: bool = False

@@ -32,7 +32,7 @@ class HollowProber(Prober):
 
 
 class HollowLogDirectory(LogDirectory):
-    """Creates and removes no files."""
+    """The directory operations of a hollow kubelet, which create and remove no files."""
 
     def make(self, pod: Object, container: str = "") -> None:
         pass

@@ -98,7 +98,7 @@ class Router:
         nftables.put_table(self.table, link_name(self.network), chains, owned=True)
 
     def local_route(self, addresses: IPv4Network) -> Route:
-        """The route that makes these addresses the machine's own."""
+        """Return the local route that delivers these addresses to the machine itself."""
         return Route(addresses, self.link.index, None, self.host_address, LOCAL_TABLE, local=True)
 
     def repair(self, pods: IPv4Network | None = None) -> bool:
@@ -171,7 +171,7 @@ class Router:
         return namespace
 
     def remove_pod(self, address: IPv4Address) -> None:
-        """Make the address the machine's again; the veth ends with the pod's namespace."""
+        """Route a pod's address to the machine again; the veth is deleted with the pod's namespace."""
         self.host.delete_route(self._host_route(address))
         self.inside.delete_route(Route(IPv4Network(address), link=0))
 

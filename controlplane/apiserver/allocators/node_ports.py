@@ -25,7 +25,7 @@ Change = Callable[[int], int]
 
 
 class PortTaken(Exception):
-    """A requested port belongs to another Service."""
+    """A requested node port is allocated to another Service."""
 
     def __init__(self, port: int) -> None:
         super().__init__(f"provided port is already allocated: {port}")

@@ -90,7 +90,7 @@ class AuthorizerChain:
 
 
 def forbidden(attributes: Attributes, reason: str = "") -> errors.Forbidden:
-    """The 403 in upstream's words, for example:
+    """Return the 403 error in upstream's wording, for example:
 
     `pods "x" is forbidden: User "u" cannot get resource "pods" in API group "" in the namespace
     "default"`, or `forbidden: User "u" cannot get path "/metrics"`.

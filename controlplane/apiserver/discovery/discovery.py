@@ -28,7 +28,7 @@ AGGREGATED_API_VERSION = f"{negotiation.DISCOVERY_GROUP}/v2"
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """A response that stays the same until the set of kinds changes."""
+    """A discovery response, which is constant until the set of served kinds changes."""
 
     content_type: str
     body: bytes

@@ -16,7 +16,7 @@ class Pipe:
     def __init__(self) -> None:
         self.buffered = 0
         self.broken = False
-        """The writer aborted: what was read is not the whole response."""
+        """The writer aborted the pipe, so the response that was read is incomplete."""
         self._pieces: deque[bytes] = deque()
         self._ended = False
         self._changed = asyncio.Event()

@@ -73,7 +73,7 @@ def init_metadata(obj: Object, *, uid: str, now: float, dry_run: bool = False) -
 
 
 def keep_server_fields(new: Object, old: Object) -> None:
-    """Put the server's metadata of `old` into `new`, whatever `new` says about it."""
+    """Copy the server-managed metadata of `old` into `new`, overwriting what `new` has."""
     metadata = new["metadata"]
     for field in _SERVER_OWNED:
         metadata.pop(field, None)

@@ -119,7 +119,7 @@ class Registry:
         return found
 
     async def create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
-        """Store a new object; `obj` is consumed."""
+        """Store a new object. `obj` is modified, so the caller must not reuse it."""
         object_meta.check_identity(resource.kind, obj, namespace)
         object_meta.require_name(resource.kind, obj)
         if meta.name(obj):

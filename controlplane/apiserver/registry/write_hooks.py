@@ -35,7 +35,7 @@ class WriteHook(Protocol):
 
 
 class Nothing:
-    """The reservation of a write that needs none."""
+    """A no-op reservation, for a write that allocates nothing."""
 
     async def commit(self) -> None: ...
 
@@ -43,7 +43,7 @@ class Nothing:
 
 
 class NoHook:
-    """The hook of a kind that needs nothing."""
+    """A no-op write hook, for kinds that need none."""
 
     async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
         return Nothing()

@@ -57,13 +57,13 @@ class Sink(Protocol):
 
     @property
     def buffered(self) -> int:
-        """Bytes written that the peer has not taken yet."""
+        """The number of written bytes that the client has not read yet."""
 
     def write(self, data: bytes) -> None:
         """Write without waiting; a no-op once the peer has disconnected."""
 
     async def drain(self) -> None:
-        """Wait until the peer has taken enough that more may be written."""
+        """Wait until the client has read enough for more to be written (backpressure)."""
 
     def abort(self) -> None:
         """Abort the connection, so that the client knows that the response is incomplete."""

@@ -65,7 +65,9 @@ _NEVER_ABSENT = {
 
 
 def autoscaler_v2(obj: Object) -> Object:
-    """An autoscaling/v1 HorizontalPodAutoscaler in the version that is stored; consumes it."""
+    """Convert an autoscaling/v1 HorizontalPodAutoscaler to the storage version. The input must not
+    be reused.
+    """
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     annotations = dict(meta.annotations(obj))
     metrics = [_metric_v2(metric, _SOURCES) for metric in _read(annotations, METRICS, list)]
@@ -93,7 +95,7 @@ def autoscaler_v2(obj: Object) -> Object:
 
 
 def autoscaler_v1(obj: Object) -> Object:
-    """A stored HorizontalPodAutoscaler in autoscaling/v1; consumes it."""
+    """Convert a stored HorizontalPodAutoscaler to autoscaling/v1. The input must not be reused."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     annotations = {
         name: value for name, value in meta.annotations(obj).items() if name not in ANNOTATIONS

@@ -30,7 +30,7 @@ from podling.kube.patches.field_sets import FieldSet, field_set
 from podling.kube.patches.granular import Schema
 
 BINDING = Kind("", "v1", "Binding", "bindings", True)
-"""The older way to write to `pods/binding`; the generated rows leave it out."""
+"""The legacy alternative to `pods/binding`; the generated resource table omits it."""
 
 CONNECT_VERBS = ("create", "get")
 PROXY_VERBS = ("create", "delete", "get", "patch", "update")
@@ -45,7 +45,7 @@ CONNECTIONS = {
     ),
     "v1 Service": (Subresource("proxy", "v1", "ServiceProxyOptions", PROXY_VERBS),),
 }
-"""Subresources that are connections; the published descriptions leave them out."""
+"""The CONNECT subresources, which the published API descriptions omit."""
 
 SERVED = frozenset(
     {

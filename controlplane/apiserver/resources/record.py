@@ -22,7 +22,7 @@ ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "up
 
 @dataclass(frozen=True, slots=True)
 class Subresource:
-    """A part of an object with a path of its own, such as `status` or `scale`."""
+    """A subresource, such as `status` or `scale`."""
 
     name: str
     api_version: str
@@ -77,7 +77,7 @@ class Conversion:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Resource:
-    """One kind in one version, as this server serves it."""
+    """One kind in one API version, as this server serves it."""
 
     kind: Kind
     names: Names
@@ -111,7 +111,9 @@ class Resource:
     conversion: Conversion | None = None
     """The conversion to and from the storage version; None if this is the storage version."""
     warning: str = ""
-    """The warning on creation; not empty if nothing acts on the kind's objects yet."""
+    """The warning returned on create; not empty if nothing in Podling acts on the kind's objects
+    yet.
+    """
     spec_hash: int = 0
     """For a custom kind, a hash of its CRD's spec and accepted names.
 
@@ -133,11 +135,11 @@ class Resource:
         return tuple(part for part in self.subresources.values() if part.served)
 
     def to_stored(self, obj: Object) -> Object:
-        """The object in the version that is stored; consumes `obj`."""
+        """Convert an object to the storage version. `obj` must not be reused."""
         return obj if self.conversion is None else self.conversion.to_stored(obj)
 
     def from_stored(self, obj: Object) -> Object:
-        """A stored object in this version; consumes `obj`."""
+        """Convert a stored object to this API version. `obj` must not be reused."""
         return obj if self.conversion is None else self.conversion.from_stored(obj)
 
     def load(self, kv: KeyValue) -> Object:
@@ -167,13 +169,13 @@ class Resource:
         return self.migrate is not None or bool(self.conversion and self.conversion.batch)
 
     def serve(self, kv: KeyValue) -> bytes:
-        """A value of the store as JSON for clients of this version. Raises Undecodable."""
+        """Render a stored value as JSON for clients of this API version. Raises Undecodable."""
         if self.restore is None:
             return encoded.serve(self.kind, kv)[0]
         return encoded.encode(self.kind, self.selectable, kv, self.restore).value
 
     def all_from_stored(self, objects: list[Object]) -> list[Object]:
-        """Several stored objects in this version; consumes them."""
+        """Convert several stored objects to this API version. The inputs must not be reused."""
         if self.conversion is not None and self.conversion.batch is not None:
             return self.conversion.batch(objects)
         return [self.from_stored(obj) for obj in objects]

@@ -1,4 +1,4 @@
-"""Responses to lists: a short one is sent whole, a long one while it is being rendered."""
+"""Builds list responses: a short list is sent whole, a long one is streamed while it is rendered."""
 
 from collections.abc import Iterator
 from itertools import chain, islice

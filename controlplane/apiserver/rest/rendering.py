@@ -136,7 +136,7 @@ def render_list(form: Form, page: Page) -> Iterator[bytes]:
 
 
 def render_values(form: Form, revision: int, values: Iterable[bytes]) -> Iterator[bytes]:
-    """A plain list of objects in JSON, piece by piece."""
+    """Yield a plain list of objects as JSON, in chunks."""
     metadata: Object = {"resourceVersion": str(revision)}
     kind, is_stored = form.resource.kind, form.resource.conversion is None
     empty = _list_head(kind.list_kind, kind.api_version, metadata)

@@ -7,7 +7,9 @@ from podling.kube.objects import errors
 
 
 def find(catalogue: Catalogue, route: Route) -> Resource | None:
-    """The resource, if it is served in the scope that the path has."""
+    """Return the resource of a route, if it is served in the scope (namespaced or cluster) of the
+    path.
+    """
     resource = catalogue.find(route.group, route.version, route.resource)
     if resource is None or (route.namespace and not resource.kind.namespaced):
         return None

@@ -33,7 +33,9 @@ class Compactor:
                 log.warning("history was not compacted: %s", error)
 
     async def turn(self) -> None:
-        """Compact unless another server has since the last run; then note its revision."""
+        """Compact the store's history, unless another API server has done so since the last run;
+        then record its revision.
+        """
         found = await self._storage.get(KEY)
         current = found.kv
         known = self._seen.mod_revision if self._seen else 0

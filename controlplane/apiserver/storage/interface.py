@@ -35,7 +35,7 @@ class KeyValue(NamedTuple):
 class GetResult(NamedTuple):
     kv: KeyValue | None
     revision: int
-    """The store's revision when it answered."""
+    """The store's revision at the time of the response."""
 
 
 class ListResult(NamedTuple):
@@ -119,11 +119,11 @@ class TooManyRequests(StorageError):
 
 
 class TooLarge(StorageError):
-    """The request is larger than the store takes."""
+    """The request exceeds the store's size limit."""
 
 
 class NoSpace(StorageError):
-    """The store is over its quota and takes no writes until space is made."""
+    """The store is over its quota and rejects writes until space is freed."""
 
 
 class Watch(Protocol):

@@ -35,7 +35,7 @@ EXEMPT = "exempt"
 MAX_PRECEDENCE = 10000
 MAX_QUEUES = 10_000_000
 HASH_BITS = 60
-"""Bits of the hash that chooses queues."""
+"""The number of bits in the hash that assigns flows to queues."""
 VERBS = (
     "create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch",
 )  # fmt: skip

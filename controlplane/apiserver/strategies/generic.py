@@ -16,7 +16,7 @@ _COUNTED = frozenset(
         "ValidatingWebhookConfiguration",
     }
 )  # fmt: skip
-"""Kinds whose changes `metadata.generation` counts."""
+"""The kinds whose `metadata.generation` is incremented on changes."""
 
 
 class GenericStrategy(BaseStrategy):

@@ -81,7 +81,7 @@ class Change(Struct, frozen=True):
 
     @property
     def size(self) -> int:
-        """Bytes that the window holds because of this change."""
+        """The number of bytes that this change occupies in the event window."""
         kept = self.after or self.before
         return len(kept.value) if kept else 0
 
@@ -100,7 +100,7 @@ class Snapshot(Struct, frozen=True):
 
 
 class TooOld(Exception):
-    """The window does not reach back to the requested revision."""
+    """The cache's event window does not reach back to the requested revision."""
 
     def __init__(self, revision: int, oldest: int) -> None:
         super().__init__(f"too old resource version: {revision} ({oldest})")
@@ -114,7 +114,7 @@ class KindCache:
         self.changed = 0
         """The revision of the kind's newest event; nothing of the kind has changed since."""
         self.forgotten = 0
-        """The window holds every event after this revision."""
+        """The event window holds every event after this revision."""
         self._entries: dict[bytes, Encoded] = {}
         self._unencoded: dict[bytes, Stored] = {}
         """The objects that still have to be encoded in the form that `resource` requires."""
@@ -155,7 +155,9 @@ class KindCache:
         return self._entries.values()
 
     def stored(self) -> dict[bytes, Stored]:
-        """Every object by its key, to keep them when the kind is no longer served."""
+        """Return every object by its key, so that the objects can be kept when the kind is no
+        longer served.
+        """
         return {**self._unencoded, **self._entries}
 
     def load(
@@ -172,7 +174,7 @@ class KindCache:
         self.forget(revision)
 
     def forget(self, revision: int) -> None:
-        """Empty the window: no watch can begin before `revision`."""
+        """Empty the event window, so that no watch can begin before `revision`."""
         self._window.clear()
         self._window_bytes = 0
         self.forgotten = revision

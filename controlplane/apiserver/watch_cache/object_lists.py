@@ -49,7 +49,7 @@ STEP = 1024
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Some objects of a list, all at the same revision."""
+    """One page of a list, with all objects at the same revision."""
 
     entries: list[Encoded]
     revision: int

@@ -39,7 +39,9 @@ class Selection:
 
     @property
     def index_key(self) -> tuple[str, str]:
-        """A field and the value that it has in all selected objects; both empty without one."""
+        """A field and the value that the selector requires it to have; both are empty if there is
+        none.
+        """
         for field, operator, value in self.fields.requirements:
             if operator == field_selectors.EQUALS:
                 return field, value

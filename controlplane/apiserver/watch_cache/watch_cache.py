@@ -60,7 +60,7 @@ class WatchCacheConfig:
 
 
 class NotLoaded(StorageError):
-    """The cache has not been filled yet, because the store could not be read."""
+    """The watch cache has not been filled yet, because the store could not be read."""
 
 
 class WatchCache:
@@ -236,7 +236,9 @@ class WatchCache:
                 self._encoded.set()
 
     async def _expire(self) -> None:
-        """Drop the events that were already there one period ago; none needs a timestamp."""
+        """Drop the events that were already in the window one period ago, so events need no
+        timestamps.
+        """
         while True:
             revision = self.revision
             await asyncio.sleep(self._config.window_seconds)

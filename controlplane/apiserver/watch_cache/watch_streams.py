@@ -36,7 +36,7 @@ DRAIN_AT = 256 << 10
 
 @dataclass(frozen=True, slots=True)
 class _Beginning:
-    """The events that a watch gets before it is live."""
+    """The initial events that a watch receives before it gets live ones."""
 
     watcher: Watcher
     changes: list[Change]

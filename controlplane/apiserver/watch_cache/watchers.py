@@ -72,7 +72,7 @@ class Watcher:
         self._over = asyncio.Event()
 
     def offer(self, change: Change, seen_as: str) -> None:
-        """Send a change that its selection can see, unless it was sent before."""
+        """Send a change to the watcher if its selection can see it, unless it was sent before."""
         if change.revision <= self._after or self.ended is not None:
             return
         if self._held is not None:

@@ -15,7 +15,8 @@ _REFERENCE = re.compile(r"\$(?:\$|\(([^)]*)\))")
 
 
 def expand(text: str, values: Mapping[str, str]) -> str:
-    """`text` with its references replaced; replaced values are not looked at again.
+    """Return `text` with its `$(NAME)` references expanded; substituted values are not expanded
+    again.
 
     >>> expand("$(GREETING) $$(GREETING) $(NOBODY)", {"GREETING": "hello"})
     'hello $(GREETING) $(NOBODY)'

@@ -38,7 +38,7 @@ def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
 
 
 def of_volumes(volumes: Iterable[Object]) -> list[str]:
-    """The fields of these PersistentVolumes that no level applies.
+    """Return the fields of these PersistentVolumes that no isolation level supports.
 
     >>> of_volumes([{"metadata": {"name": "a"}, "spec": {"mountOptions": ["noexec"]}}])
     ['mountOptions of PersistentVolume a']

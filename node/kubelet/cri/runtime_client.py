@@ -26,7 +26,9 @@ CRI_VERSION = "v1"
 MAX_MESSAGE = 32 * 1024 * 1024
 """The largest gRPC message in bytes; it fits both outputs of ExecSync at their limit."""
 SLOW_CALL = 120.0
-"""Seconds for calls that create or remove something (upstream's runtimeRequestTimeout)."""
+"""The timeout in seconds of CRI calls that create or remove something (upstream's
+runtimeRequestTimeout).
+"""
 PARALLEL = 8
 """The most concurrent calls of each expensive kind. Hundreds at once would miss their deadlines,
 and keep a kubelet with an in-process runtime from renewing its Lease.
@@ -38,7 +40,7 @@ T = TypeVar("T")
 
 
 class RuntimeCallError(Exception):
-    """The runtime refused a call, or did not answer; the text is the runtime's."""
+    """A CRI call failed or got no response; the message is the runtime's."""
 
     def __init__(self, call: str, code: grpc.StatusCode, text: str) -> None:
         super().__init__(text or code.name)
@@ -87,7 +89,7 @@ class StreamsWanted:
 
 
 class RuntimeClient:
-    """One connection to one runtime."""
+    """A CRI client with one connection to the container runtime."""
 
     def __init__(
         self, socket: str | grpc.aio.Channel, clock: WallClock, *, call_timeout: float = 10.0
@@ -107,7 +109,7 @@ class RuntimeClient:
         await self._channel.close()
 
     async def version(self) -> tuple[str, str]:
-        """(name, version) of the runtime; waits until it answers."""
+        """Return the container runtime's (name, version), waiting until it responds."""
         call = self._runtime.Version(
             cri.VersionRequest(version=CRI_VERSION), timeout=self._timeout, wait_for_ready=True
         )
@@ -243,7 +245,7 @@ class RuntimeClient:
     async def pull_image(
         self, image: cri.ImageSpec, credentials: Credentials, sandbox: cri.PodSandboxConfig
     ) -> None:
-        """Fetch an image, however long that takes."""
+        """Pull an image, without a timeout."""
         auth = cri.AuthConfig(
             username=credentials.username,
             password=credentials.password,

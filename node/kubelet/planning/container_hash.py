@@ -17,5 +17,7 @@ def spec_hash(spec: Object) -> str:
 
 
 def changed(spec: Object | None, recorded: str) -> bool:
-    """Whether a container with the hash `recorded` was made from another spec than this."""
+    """Whether a container with the spec hash `recorded` was created from a different spec than this
+    one.
+    """
     return bool(spec and recorded and recorded != spec_hash(spec))

@@ -64,7 +64,7 @@ class Kill:
     message: str
     """The message of the Killing Event."""
     after: tuple[str, ...] = ()
-    """Ids of containers that end before this one gets SIGTERM, if they do within `grace`."""
+    """IDs of the containers that get up to `grace` seconds to exit before this one gets SIGTERM."""
     restart: bool = False
     """Whether to restart the container whatever its exit code, which may be 0 after SIGTERM."""
 
@@ -85,11 +85,11 @@ class PodPlan:
     remove: list[str] = field(default_factory=list)
     """The IDs of old, ended containers to remove, whose logs can no longer be requested."""
     remove_sandboxes: list[str] = field(default_factory=list)
-    """Ids of replaced sandboxes that have no containers left."""
+    """IDs of replaced sandboxes that have no containers left."""
     waiting: dict[str, Waiting] = field(default_factory=dict)
     """Why containers that should run are not being started, by name."""
     wake_after: float | None = None
-    """Seconds after which to plan again although nothing changed."""
+    """The delay in seconds after which to plan again, even if nothing has changed."""
     finished: bool = False
     """Whether nothing of the pod runs, and nothing ever will."""
 
@@ -124,7 +124,7 @@ def plan(view: PodView, now: float) -> PodPlan:
 
 
 def _has_finished(view: PodView) -> bool:
-    """Whether its containers have ended so that the pod is Succeeded or Failed by itself."""
+    """Whether the pod is Succeeded or Failed because its containers exited on their own."""
     return _init_failed(view) or all(
         _exited_without_restart(view, spec) for spec in pod_spec.containers(view.pod)
     )

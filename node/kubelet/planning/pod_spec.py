@@ -95,7 +95,7 @@ def grace_period(pod: Object) -> int:
 
 
 def without_api_access(pod: Object) -> Object:
-    """The pod without the volume that admission gave it for the API server, if it has one."""
+    """Return the pod without the service account token volume that admission added, if it has one."""
     return without_volumes(pod, API_ACCESS)
 
 

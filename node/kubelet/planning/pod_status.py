@@ -197,7 +197,7 @@ def _conditions(
 
 
 Verdict = tuple[bool, str, str]
-"""Whether a condition holds; reason and message if it does not."""
+"""Whether a pod condition is true, with the reason and message if it is not."""
 
 
 def _occasional_conditions(view: PodView) -> Iterator[tuple[str, Verdict]]:
@@ -267,7 +267,9 @@ def describe(pod: Object) -> str:
 
 
 def is_urgent(before: Object, status: Object, plan: PodPlan) -> bool:
-    """Whether to write this status without delay; the steps of a starting pod can wait."""
+    """Whether this pod status must be written at once; intermediate states of a starting pod can
+    wait.
+    """
     if plan.waiting:
         return True
     if before.get("phase") != status["phase"]:

@@ -84,7 +84,7 @@ class StopReason(enum.Enum):
 
 @dataclass(frozen=True)
 class PodView:
-    """One pod: its desired and its current state."""
+    """A pod's desired and current state, as the input of planning."""
 
     pod: Object
     runtime: PodRuntime

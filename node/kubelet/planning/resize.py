@@ -34,7 +34,9 @@ class ResizeState:
     error: str = ""
     """The error that kept the allocated resources from being applied."""
     restarted: frozenset[str] = frozenset()
-    """Ids of containers stopped for their resizePolicy: they restart whatever their exit code."""
+    """IDs of containers that were stopped for their resizePolicy; they restart whatever their exit
+    code.
+    """
 
 
 def desired(pod: Object) -> Allocation:
@@ -42,7 +44,9 @@ def desired(pod: Object) -> Allocation:
 
 
 def recorded(pod: Object) -> Allocation:
-    """The allocation that the pod's status shows; the desired one where it shows none."""
+    """Return the allocated resources from the pod's status, or the desired ones where the status
+    has none.
+    """
     found = dict(desired(pod))
     for status in pod_spec.container_statuses(pod):
         if status["name"] in found and (shown := status.get("resources")):
@@ -62,7 +66,9 @@ def with_allocation(pod: Object, allocation: Allocation) -> Object:
 
 
 def outdated(pod: Object, runtime: PodRuntime) -> Iterator[tuple[Object, Container]]:
-    """The running containers, each with its spec, that do not have their allocation yet."""
+    """Return the running containers, each with its spec, whose allocated resources are not applied
+    yet.
+    """
     for spec in pod_spec.all_containers(pod):
         current = runtime.newest(spec["name"])
         if current is None or not current.running or not spec.get("resources"):

@@ -36,7 +36,7 @@ class Sandbox:
 
 @dataclass(frozen=True, slots=True)
 class Container:
-    """One container, which never runs twice: a restart is a new one with the next `attempt`."""
+    """One run of a container. A restart creates a new container with the next `attempt`."""
 
     id: str
     name: str

@@ -6,7 +6,7 @@ from podling.node.kubelet.planning.pod_view import Hold, Waiting
 from podling.node.kubelet.planning.restart_policy import DelayRange
 
 RETRY = DelayRange(initial=1.0, cap=10.0)
-"""Delays after a sandbox or a container could not be made."""
+"""The backoff delays after a failure to create a sandbox or a container."""
 PULL_ERROR = "ErrImagePull"
 PULL_BACK_OFF = "ImagePullBackOff"
 

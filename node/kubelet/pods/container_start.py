@@ -1,4 +1,4 @@
-"""One start of one container: images, configuration, CreateContainer, StartContainer, postStart."""
+"""Starts one container: images, configuration, CreateContainer, StartContainer, postStart."""
 
 from functools import partial
 

@@ -19,7 +19,7 @@ from podling.node.kubelet.pods.pod_workers import PodWorkers
 
 
 class NodeHalt:
-    """The node is halted for as long as any caller is inside `held`."""
+    """Keeps the node halted for as long as any caller is inside `held`."""
 
     def __init__(self, pods: PodWorkers, settings: WorkerSettings) -> None:
         self._pods = pods

@@ -23,7 +23,9 @@ from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedEr
 from podling.node.kubelet.probes.prober import Target
 
 HOOK_MARGIN = 2.0
-"""Seconds that are left for SIGTERM when a hook or other containers used up the grace period."""
+"""The minimum seconds between SIGTERM and SIGKILL, when a hook or other containers used up the
+grace period.
+"""
 
 
 class PodActions:

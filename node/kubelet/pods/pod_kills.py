@@ -25,7 +25,7 @@ Spawn = Callable[[Coroutine[Any, Any, None], str], asyncio.Task[None]]
 
 
 class PodKills:
-    """Carries out the kills of a pod's plans."""
+    """Stops the containers that a pod's plan says to kill."""
 
     def __init__(self, tools: NodeTools, spawn: Spawn) -> None:
         self._tools = tools

@@ -67,7 +67,7 @@ class PodResizer:
         return delay <= 0
 
     async def apply(self, view: PodView) -> None:
-        """Give the running containers and the sandbox their allocation."""
+        """Apply the allocated resources to the running containers and the sandbox."""
         pod, runtime = view.pod, self._tools.runtime
         self._started, errors = False, []
         for spec, current in resize.outdated(pod, view.runtime):

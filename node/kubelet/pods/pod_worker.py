@@ -84,7 +84,7 @@ class PodWorker:
         self._eviction: Eviction | None = None
         self._halt: Halt | None = None
         self.finished = asyncio.Event()
-        """Set when nothing of the pod runs or ever will, and its volumes are removed."""
+        """Set once the pod has terminated for good and its volumes are removed."""
         self._kills = PodKills(settings.tools, self._spawn)
         self._bringing_up: asyncio.Task[None] | None = None
         self._starting = ""

@@ -35,7 +35,7 @@ class PodWorkers:
         self._unsubscribe: Callable[[], None] | None = None
         self._complete = False
         self._postponed: set[str] | None = None
-        """While the node is halted: the keys of pods that get their worker afterward."""
+        """The keys of the pods whose workers will be started once the node is no longer halted."""
 
     async def start(self) -> None:
         self._unsubscribe = self._pods.subscribe(self.pod_changed)
@@ -76,7 +76,7 @@ class PodWorkers:
             (self._workers.get(uid) or self._begin(pod)).report_to(mirror if current else None)
 
     async def evict(self, uid: str, eviction: Eviction) -> None:
-        """Terminate a pod and report it as Failed; returns when nothing of it runs."""
+        """Terminate a pod and report it as Failed; returns once none of its containers runs."""
         if worker := self._workers.get(uid):
             worker.evict(eviction)
             await worker.finished.wait()
@@ -103,7 +103,7 @@ class PodWorkers:
         return uid in self._workers
 
     def active(self) -> list[Object]:
-        """The pods of which something runs or may still run."""
+        """The pods that have, or may yet have, running containers."""
         return [worker.pod for worker in self._workers.values() if not worker.finished.is_set()]
 
     def runtime_changed(self, uid: str) -> None:

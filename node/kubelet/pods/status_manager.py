@@ -1,4 +1,4 @@
-"""Reports the status of pods to the API server: the newest only, each pod in order.
+"""Reports pod statuses to the API server: only the newest, and in order for each pod.
 
 A status is written as a merge patch that carries the resourceVersion it was made against. So a
 write whose answer was lost cannot overtake a later one, and no condition of another client is lost:

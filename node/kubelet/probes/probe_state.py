@@ -54,7 +54,7 @@ class ProbeState:
         self.kind = kind
         self.times = times
         self.succeeding = kind is ProbeKind.LIVENESS
-        """The verdict: ready, alive, or started."""
+        """The probe's current result: whether the container is ready, alive, or started."""
         self.condemned = False
         """Whether the container must be killed; no later result changes that."""
         self.next_at = started_at + times.initial_delay

@@ -80,7 +80,7 @@ class NodeStatus:
 
     @property
     def pod_cidrs(self) -> tuple[str, ...]:
-        """The node's ranges of pod addresses, once `addressed`."""
+        """The node's pod CIDRs, available once `addressed` is set."""
         spec = (self._newest or {}).get("spec") or {}
         return tuple(spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else []))
 

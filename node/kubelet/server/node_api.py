@@ -88,7 +88,7 @@ class NodeApi:
         desired.labels("").set_function(lambda: len(pods()))
         self._server = WebServer(self._runner(), config.anonymous)
         self.port = config.port
-        """The port it listens on, once started."""
+        """The port that the node API listens on, once started."""
 
     async def start(self, address: str) -> None:
         """Listen on `address`; OSError if that is not possible."""
@@ -207,7 +207,7 @@ async def _healthz(request: web.Request) -> web.Response:
 
 
 def _groups(request: web.Request) -> set[str] | None:
-    """The groups (organizations) of the client's certificate; None if it has shown none."""
+    """Return the groups (organizations) of the client's certificate; None if it presented none."""
     transport = request.transport
     certificate = transport.get_extra_info("peercert") if transport is not None else None
     if not certificate:

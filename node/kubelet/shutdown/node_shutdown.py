@@ -67,7 +67,7 @@ class NodeShutdown:
             await asyncio.sleep(MARGIN / 20)
 
     def cancel(self) -> None:
-        """The machine stays up after all: new pods are admitted again."""
+        """Handle a canceled shutdown: new pods are admitted again."""
         self._admissions.refusal = None
         self._changed()
 

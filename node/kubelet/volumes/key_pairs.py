@@ -22,7 +22,9 @@ GENERATORS: Final[Mapping[str, Callable[[], PrivateKey]]] = {
 
 
 def generate(key_type: str) -> tuple[bytes, bytes]:
-    """A new key as PEM, and the certificate signing request in DER that proves its possession."""
+    """Return a new private key as PEM, and a DER certificate signing request that proves possession
+    of it.
+    """
     key = GENERATORS[key_type]()
     algorithm = None if isinstance(key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
     request = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([]))

@@ -49,7 +49,7 @@ def make_in_memory(path: Path, size: int, pod_directory: Path) -> None:
 
 
 def is_in_memory(path: Path, pod_directory: Path) -> bool:
-    """Whether what `make_in_memory` made is still there."""
+    """Whether the in-memory directory that `make_in_memory` created still exists."""
     return path.is_mount() or (
         path.is_symlink() and path.exists() and _is_own(pod_directory / MEMORY)
     )

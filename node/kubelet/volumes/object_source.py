@@ -40,7 +40,7 @@ READS: Final = 4
 Key = tuple[str, str, str]
 
 ABSENT: Final = ""
-"""The resourceVersion of an object that is not there."""
+"""The placeholder resourceVersion of an object that does not exist."""
 UNKNOWN: Final = "?"
 
 

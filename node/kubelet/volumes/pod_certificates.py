@@ -30,7 +30,7 @@ from podling.node.kubelet.volumes import key_pairs
 log = logging.getLogger(__name__)
 
 JITTER: Final = 300.0
-"""Seconds over which the renewals of pods that started together are spread."""
+"""The jitter in seconds that spreads the certificate renewals of pods that started together."""
 RETRY: Final = 10.0
 """Seconds between checks of a pending renewal request."""
 REFUSALS: Final = ("Denied", "Failed")

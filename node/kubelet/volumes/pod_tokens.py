@@ -22,7 +22,7 @@ LIFETIME_USED = 0.8
 """The fraction of its lifetime after which a token is renewed; after a day at the latest."""
 AGE_MAX = 24 * 3600.0
 JITTER = 10.0
-"""Seconds over which the renewals of pods that started together are spread."""
+"""The jitter in seconds that spreads the token renewals of pods that started together."""
 RETRY = 10.0
 """The least seconds between two requests for the same token."""
 

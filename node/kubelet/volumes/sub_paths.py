@@ -1,4 +1,4 @@
-"""Paths inside a volume, which a pod can replace with symbolic links at any moment.
+"""Handles subPaths of a volume, which a pod can replace with symbolic links at any moment.
 
 A link that was checked and then followed by the runtime could lead to any file of the node
 (CVE-2017-1002101). So a path is opened part by part without following links, and what was opened

@@ -27,7 +27,9 @@ class Type(enum.IntEnum):
     """Opens a stream, with its source and destination. The node that dialed uses odd numbers."""
     DATA = 3
     END = 4
-    """The sender has no more data; the other direction stays open."""
+    """The frame type that half-closes a stream: the sender has no more data, and the other
+    direction stays open.
+    """
     RESET = 5
     CREDIT = 6
     """Grants the stream more bytes to send; the payload is the number, in 4 bytes."""
@@ -62,7 +64,7 @@ def pack_ends(source: Address, destination: Address) -> bytes:
 
 
 def unpack_ends(payload: bytearray) -> tuple[Address, Address, bytearray]:
-    """Source, destination, and what follows them. Raises struct.error."""
+    """Return the source, the destination and the remaining payload. Raises struct.error."""
     source, source_port, destination, port = _ENDS.unpack_from(payload)
     ends = (str(IPv4Address(source)), source_port), (str(IPv4Address(destination)), port)
     return *ends, payload[_ENDS.size :]

@@ -47,7 +47,8 @@ class LinkDependencies:
     revoked_groups: Set[str]
     moved_ports: dict[Listener, int]
     redirected: bool
-    """Whether this node's pods get their own address when they bind all."""
+    """Whether this node's pods are bound to their own address when they bind the wildcard address.
+    """
     before_data: Callable[[], None]
     on_problem: OnProblem
 

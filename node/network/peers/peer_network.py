@@ -46,7 +46,9 @@ class Members(Protocol):
 
 
 class Backend(Protocol):
-    """A way to carry pods' traffic. Its calls may raise OSError, and are then repeated."""
+    """The backend that carries pod traffic between machines. Its calls may raise OSError, and are
+    then retried.
+    """
 
     async def start(self, own: Peer, on_problem: OnProblem) -> None: ...
 

@@ -34,7 +34,9 @@ class Routes:
     def __init__(self, router: Router) -> None:
         self._router = router
         self._neighbours: dict[Peer, int] = {}
-        """Peers on one of the machine's links, with its index."""
+        """The peers that are directly reachable on one of the machine's interfaces, with that
+        interface's index.
+        """
         self._probes: asyncio.Server | None = None
 
     async def start(self, own: Peer, on_problem: OnProblem) -> None:

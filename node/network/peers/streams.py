@@ -27,7 +27,9 @@ class Stream(asyncio.Protocol):
         self._early = bytearray()
         self._credit = WINDOW
         self._owed = 0
-        """Bytes received for which the peer has no new credit yet."""
+        """The number of received bytes for which the peer has not been granted new flow-control
+        credit yet.
+        """
         self._held = False
         self._writable = True
         self._local_end = self._remote_end = self._aborted = False

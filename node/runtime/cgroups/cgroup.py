@@ -118,7 +118,7 @@ class Cgroup:
         return not any(map(os.path.exists, self._distinct))
 
     def read(self, name: str) -> str:
-        """The text of an interface file; empty if there is none."""
+        """Return the text of a cgroup interface file; empty if it does not exist."""
         directory = self.directories.get(name.partition(".")[0]) or self.directories.get(CORE)
         return _read(f"{directory}/{name}") if directory else ""
 

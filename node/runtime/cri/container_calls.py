@@ -1,4 +1,4 @@
-"""CRI's calls about containers."""
+"""Implements the CRI calls for containers."""
 
 import asyncio
 import contextlib

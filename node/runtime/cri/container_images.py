@@ -50,7 +50,8 @@ class ContainerImages:
         own_roots: Callable[[], bool],
         search_path: str,
     ) -> None:
-        """`own_roots`: whether any level of this node gives a container another root.
+        """`own_roots` says whether any isolation level of this node gives a container its own root
+        file system.
 
         `search_path`: the PATH of containers that run on the node's files.
         """
@@ -170,7 +171,7 @@ class ContainerImages:
             raise CriError("not_found", f"ErrImagePull: {reasons}") from None
 
     def hold(self, record: ContainerRecord, path: Path) -> None:
-        """Keep the files of a container's images while the file `path` exists."""
+        """Protect the files of a container's images from removal while the file `path` exists."""
         names = [
             record.image.id if record.image else "",
             *(mount.image.image for mount in record.config.mounts),

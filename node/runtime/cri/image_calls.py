@@ -1,4 +1,4 @@
-"""CRI's ImageService."""
+"""Implements the CRI ImageService."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""CRI's calls about the runtime itself."""
+"""Implements the CRI calls about the runtime itself."""
 
 import json
 from collections.abc import Awaitable, Callable

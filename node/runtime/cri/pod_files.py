@@ -7,7 +7,7 @@ NAMES = ("hostname", "hosts", "resolv.conf")
 
 
 def resolv_conf(servers: Sequence[str], searches: Sequence[str], options: Sequence[str]) -> str:
-    """resolv.conf(5), in the order that CRI runtimes write it."""
+    """Return the text of a resolv.conf(5), in the order that CRI runtimes write it."""
     lines = []
     if searches:
         lines.append("search " + " ".join(searches))
@@ -18,7 +18,7 @@ def resolv_conf(servers: Sequence[str], searches: Sequence[str], options: Sequen
 
 
 def hosts(hostname: str, addresses: Sequence[str]) -> str:
-    """hosts(5) of a pod with a network of its own."""
+    """Return the hosts(5) file of a pod that has its own network."""
     lines = ["127.0.0.1\tlocalhost", "::1\tlocalhost ip6-localhost ip6-loopback"]
     if hostname:
         lines += [f"{address}\t{hostname}" for address in addresses]

@@ -43,7 +43,7 @@ class SandboxRecord:
     handler: str = ""
     """The runtime handler that was requested; empty: the default one."""
     level: str = PROCESS
-    """The isolation level that the handler meant."""
+    """The isolation level that the runtime handler resolved to."""
     socket_address: str = ""
     """The address that replaces 0.0.0.0 in the sandbox's binds; empty leaves them unchanged."""
 

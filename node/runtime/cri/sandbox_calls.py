@@ -1,4 +1,4 @@
-"""CRI's calls about pod sandboxes."""
+"""Implements the CRI calls for pod sandboxes."""
 
 import contextlib
 import logging
@@ -73,7 +73,7 @@ class SandboxCalls:
         ]  # fmt: skip
 
     def clean_up(self) -> None:
-        """Remove what is left of sandboxes whose making or removal was cut short."""
+        """Remove the leftovers of sandboxes whose creation or removal was interrupted."""
         for folder in self._table.files.unknown_folders():
             self._remove_folder(folder)
 
@@ -195,7 +195,7 @@ class SandboxCalls:
         return levels.available(self._shim.capabilities, self._network.has_namespaces)
 
     def _processes(self, sandbox_id: str) -> Iterator[int]:
-        """The pids of all that runs in a sandbox."""
+        """Return the PIDs of all processes in a sandbox."""
         for container in self._table.containers(sandbox_id):
             process = self._table.process(container.id)
             if process is not None and not process.finished_at:

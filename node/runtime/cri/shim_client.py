@@ -1,4 +1,4 @@
-"""The CRI server's end of the shim's socket: calls, ends of processes, and reconnection."""
+"""The CRI server's client of the shim: sends calls, receives process exits, and reconnects."""
 
 import asyncio
 import base64

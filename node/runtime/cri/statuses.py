@@ -119,7 +119,7 @@ def sandbox_status(record: SandboxRecord) -> cri.PodSandboxStatus:
 
 
 def matches(wanted: Mapping[str, str], labels: Mapping[str, str]) -> bool:
-    """Whether `labels` have everything `wanted`."""
+    """Whether `labels` include all of the `wanted` labels."""
     return all(labels.get(name) == value for name, value in wanted.items())
 
 

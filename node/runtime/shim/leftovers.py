@@ -65,7 +65,7 @@ def remove_cgroup(files: ProcessFiles) -> int:
 
 
 def find(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> Iterator[Stat]:
-    """The living processes that belong to `records` or bear the shim's marker."""
+    """Return the live processes that belong to `records` or carry the shim's marker."""
     boot_id = process_table.boot_id()
     if identity.boot_id != boot_id:
         return

@@ -98,7 +98,7 @@ def remove_capabilities(numbers: Iterable[int]) -> None:
 
 
 def create_files_as(user: int, group: int) -> None:
-    """Change the owner of new files, and keep all capabilities."""
+    """Change the user and group that own newly created files, keeping all capabilities."""
     _check(_libc.prctl(PR_SET_SECUREBITS, _SECBIT_NO_SETUID_FIXUP, 0, 0, 0), "prctl")
     _libc.setfsgid(group)
     _libc.setfsuid(user)
@@ -223,7 +223,9 @@ def set_propagation(tree: int, propagation: int) -> None:
 
 
 def set_id_map(tree: int, user_namespace: int) -> None:
-    """Make files of a detached tree have, in that namespace, the owners that they have on disk."""
+    """ID-map a detached mount tree, so that in that user namespace its files have their on-disk
+    owners.
+    """
     _set_mount_attributes(tree, _AT_RECURSIVE, _MOUNT_ATTR_IDMAP, 0, user_namespace)
 
 

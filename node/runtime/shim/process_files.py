@@ -140,7 +140,7 @@ def write_json(path: Path, values: dict[str, Any]) -> None:
 
 
 def is_written(path: Path) -> bool:
-    """Whether the content of `write_json` is there; a loss of power can leave only the name."""
+    """Whether a file written by `write_json` has content; a power loss can leave only its name."""
     return path.exists() and path.stat().st_size > 0
 
 

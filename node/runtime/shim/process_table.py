@@ -179,7 +179,7 @@ def ids_before_reuse() -> int:
 
 
 def kill_all(victims: Iterable[Stat]) -> list[int]:
-    """SIGKILL each process that is still the one described; return open pidfds of those hit."""
+    """SIGKILL each process whose PID has not been reused, and return open pidfds of those signaled."""
     fds: list[int] = []
     for victim in victims:
         try:

@@ -47,7 +47,7 @@ Pids = Literal["container", "pod", "node", "target"]
 
 
 class ProtocolError(Exception):
-    """The other side sent what this version does not understand."""
+    """A shim protocol message that this version does not understand."""
 
 
 class ShimError(Exception):
@@ -212,7 +212,7 @@ class ProcessRecord:
     message: str = ""
     """The reason why the process never ran, or was lost; empty after an ordinary exit."""
     reason: str = ""
-    """OOM_KILLED or STATUS_UNKNOWN; empty where the exit code says it all."""
+    """OOM_KILLED or STATUS_UNKNOWN; empty if the exit code needs no further reason."""
     ran: bool = False
     """Whether the exec took place."""
     has_namespace: bool = field(default=False)

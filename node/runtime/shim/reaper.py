@@ -34,7 +34,9 @@ class Reaper:
     """Reaps this process's children. It handles SIGCHLD, so no other code may wait for children."""
 
     def __init__(self, marker: str, on_ended: Callable[[Supervised], None]) -> None:
-        """`on_ended` is called once for each supervised process, when nothing of it is left."""
+        """`on_ended` is called once for each supervised process, when it and all its descendants
+        are gone.
+        """
         self._marker = marker
         self._on_ended = on_ended
         self._living: dict[int, Supervised] = {}

@@ -402,7 +402,7 @@ async def _release_child(made: child.Child, spec: ProcessSpec, records: ListenRe
 
 
 async def _read_all(fd: int) -> bytes:
-    """Everything until end of file, from a non-blocking pipe; closes it."""
+    """Read a non-blocking pipe until end of file, then close it."""
     loop = asyncio.get_running_loop()
     parts: list[bytes] = []
     ended = loop.create_future()

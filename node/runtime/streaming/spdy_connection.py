@@ -57,7 +57,7 @@ class SpdyStream:
             )
 
     async def close(self) -> None:
-        """Send the end of this direction."""
+        """Half-close the stream: send the end of this side's data."""
         if not self.closed:
             self.closed = True
             await self._connection.send(frames.data(self.number, b"", frames.FIN))
@@ -116,7 +116,7 @@ class SpdyConnection:
         await http_upgrade.send(self._writer, frame)
 
     def forget(self, stream: SpdyStream) -> None:
-        """Drop a stream that is over in both directions; others stay."""
+        """Forget a stream that is closed in both directions; other streams are kept."""
         if stream.ended and stream.closed:
             self._streams.pop(stream.number, None)
 

@@ -22,7 +22,7 @@ READERS = 32
 
 class _Message(NamedTuple):
     size: int
-    """Bytes on the wire."""
+    """The message's size on the wire, in bytes."""
     content: Any
 
 

@@ -48,7 +48,7 @@ class LogStream(Protocol):
 
 
 class NodeLogs(Protocol):
-    """Requests logs from kubelets."""
+    """The interface for requesting container logs from kubelets."""
 
     def open(
         self, address: NodeAddress, path: str, query: Mapping[str, str]
@@ -57,7 +57,7 @@ class NodeLogs(Protocol):
 
 
 class NodeStreams(Protocol):
-    """Requests connections into pods from their kubelets."""
+    """The interface for opening streaming connections to pods through their kubelets."""
 
     async def upgrade(
         self, method: str, address: NodeAddress, target: str, headers: Mapping[str, str]

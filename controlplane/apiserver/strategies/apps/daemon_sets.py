@@ -17,7 +17,9 @@ from podling.kube.objects.meta import Object
 
 ROLLING_UPDATE, ON_DELETE = "RollingUpdate", "OnDelete"
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
-"""An annotation that counts the changes of the template; the pods' labels repeat it."""
+"""The annotation that counts changes of the DaemonSet's pod template; its pods carry the value as a
+label.
+"""
 
 
 class DaemonSetStrategy(WorkloadStrategy):

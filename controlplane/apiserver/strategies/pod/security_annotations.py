@@ -1,4 +1,4 @@
-"""The annotations that named seccomp and AppArmor profiles before security contexts did.
+"""The legacy annotations that named seccomp and AppArmor profiles before security contexts did.
 
 Source: kube-apiserver's `ValidateSeccompPodAnnotations`, `ValidateAppArmorPodAnnotations` and
 `applyAppArmorVersionSkew`, texts included.

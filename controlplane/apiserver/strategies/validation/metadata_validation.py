@@ -1,4 +1,4 @@
-"""Validation of metadata, the same for all kinds but for the form of the name.
+"""Validation of object metadata, which is the same for all kinds except for the rules for names.
 
 Source: k8s.io/apimachinery `api/validation/objectmeta.go`, its texts included.
 """

@@ -1,4 +1,5 @@
-"""Calls in both directions over one socket: ttrpc on each of two multiplexed channels.
+"""The NRI transport: calls in both directions over one socket, with ttrpc on each of two
+multiplexed channels.
 
     frame     channel (4 bytes), length (4), the next bytes of that channel
     message   length (4), stream (4), type (1), flags (1), a Request or a Response

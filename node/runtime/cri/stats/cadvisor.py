@@ -65,7 +65,7 @@ METRICS: dict[str, tuple[str, ...]] = {
 """For each metric, named without `container_`: its help text, then its labels beyond LABELS."""
 
 Value = tuple[str, float, *tuple[str, ...]]
-"""A name of METRICS, the number, and the values of its own labels."""
+"""A metric sample: a name in METRICS, the value, and the values of the metric's own labels."""
 
 
 def descriptors() -> list[cri.MetricDescriptor]:

@@ -1,4 +1,4 @@
-"""CRI's calls about usage."""
+"""Implements the CRI calls for resource usage statistics."""
 
 import asyncio
 import os

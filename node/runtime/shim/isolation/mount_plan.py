@@ -31,7 +31,9 @@ _LOWER_LAYERS: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class NodeFiles:
-    """Exceptions to what containers see of the node. Paths are absolute and have no links."""
+    """Exceptions to which of the node's files containers see. Paths are absolute and have no
+    symlinks.
+    """
 
     hidden: str = ""
     """A directory that no container sees, not even through a volume."""
@@ -74,7 +76,7 @@ def plan(tree: NodeTree, files: NodeFiles) -> list[Step]:
 
 
 def nearest(steps: Sequence[Step], path: str) -> Step:
-    """The step that decides what is at `path`."""
+    """Return the mount step that determines the content of `path`."""
     return next(step for step in reversed(steps) if is_in(path, step.path))
 
 

@@ -31,7 +31,8 @@ class Namespaces:
     """The pid of the container that `spec.pid_target` names."""
 
     def fork(self) -> int:
-        """Fork a sibling inside the sandbox; returns its pid, and 0 in it.
+        """Fork a sibling process inside the sandbox. Returns its PID in the caller, and 0 in the
+        sibling.
 
         A process cannot change its own PID namespace, only that of its children.
         """

@@ -33,7 +33,7 @@ class _Volume:
     tree: int
     """Descriptor of the detached mounts."""
     masked: tuple[str, ...] = ()
-    """Paths of the container at which the volume would reveal what is hidden."""
+    """The container paths at which the volume would expose hidden files of the node."""
 
 
 def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:

@@ -78,7 +78,7 @@ def watch() -> int:
 
 
 def receive(listener: int) -> Call | None:
-    """The next call that waits; None if its process was killed meanwhile."""
+    """Return the next intercepted system call; None if its process was killed meanwhile."""
     notification = bytearray(80)
     try:
         fcntl.ioctl(listener, _RECEIVE, notification)
@@ -95,7 +95,7 @@ def receive(listener: int) -> Call | None:
 
 
 def proceed(listener: int, call: Call) -> None:
-    """Let the kernel carry out the call as it is."""
+    """Let the kernel execute the intercepted system call unchanged."""
     _send(listener, struct.pack("=QqiI", call.id, 0, 0, _CONTINUE))
 
 

@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 PIECE = 16 * 1024
 """The longest log line in bytes; longer ones are split into partial lines."""
 PREFIX = 40
-"""Bytes before the text of a log line."""
+"""The length in bytes of the prefix before the text of a CRI log line."""
 READ_COST = 16 * 1024
 """The least bytes that a read counts against the rate, so that small writes are read in batches."""
 
@@ -61,7 +61,9 @@ class LineCutter:
         return b"".join(out)
 
     def end(self, now: bytes) -> bytes:
-        """The unfinished line, if there is one, as a piece: it had no newline."""
+        """Return the buffered unfinished line, if any, as a partial log line, since it had no
+        newline.
+        """
         rest, self._rest = self._rest, b""
         return b"".join((now, self._piece, rest, b"\n")) if rest else b""
 
@@ -223,7 +225,7 @@ class Pump:
             self._watch(self._fd, self._readable)
 
     def drain(self) -> None:
-        """Take what is in the pipe now: everything that a process printed before it ended."""
+        """Drain the pipe now, to get everything that a process printed before it exited."""
         # More than a pipe holds by default (64 KiB); a bound, as another may go on printing.
         for _ in range(4):
             if not self.open or not self._readable():
