@@ -163,7 +163,9 @@ class ApiCore:
         self.cache.stop_watches()
 
     async def withdraw(self) -> None:
-        """Report not ready, and remove this server from the endpoints of the Service `kubernetes`."""
+        """Report not ready, and remove this server from the endpoints of the Service
+        `kubernetes`.
+        """
         self._stopping = True
         if self._endpoint_reconciler is not None:
             await self._endpoint_reconciler.stop()

@@ -32,7 +32,7 @@ class HollowProber(Prober):
 
 
 class HollowLogDirectory(LogDirectory):
-    """The directory operations of a hollow kubelet, which create and remove no files."""
+    """The log directory of a hollow kubelet, which creates and removes no files."""
 
     def make(self, pod: Object, container: str = "") -> None:
         pass

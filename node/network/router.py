@@ -171,7 +171,9 @@ class Router:
         return namespace
 
     def remove_pod(self, address: IPv4Address) -> None:
-        """Route a pod's address to the machine again; the veth is deleted with the pod's namespace."""
+        """Route a pod's address to the machine again; the veth is deleted with the pod's
+        namespace.
+        """
         self.host.delete_route(self._host_route(address))
         self.inside.delete_route(Route(IPv4Network(address), link=0))
 

@@ -1,4 +1,6 @@
-"""Builds list responses: a short list is sent whole, a long one is streamed while it is rendered."""
+"""Builds list responses: a short list is sent whole, a long one is streamed while it is
+rendered.
+"""
 
 from collections.abc import Iterator
 from itertools import chain, islice

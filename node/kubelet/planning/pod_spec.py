@@ -95,7 +95,9 @@ def grace_period(pod: Object) -> int:
 
 
 def without_api_access(pod: Object) -> Object:
-    """Return the pod without the service account token volume that admission added, if it has one."""
+    """Return the pod without the service account token volume that admission added, if it
+    has one.
+    """
     return without_volumes(pod, API_ACCESS)
 
 

@@ -179,7 +179,9 @@ def ids_before_reuse() -> int:
 
 
 def kill_all(victims: Iterable[Stat]) -> list[int]:
-    """SIGKILL each process whose PID has not been reused, and return open pidfds of those signaled."""
+    """SIGKILL each process whose PID has not been reused, and return open pidfds of those
+    signaled.
+    """
     fds: list[int] = []
     for victim in victims:
         try:

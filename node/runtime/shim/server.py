@@ -120,7 +120,9 @@ async def _first_byte(accepted: socket.socket) -> tuple[bytes, Descriptors]:
 async def _open(
     accepted: socket.socket, first: bytes
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Wrap a connection in asyncio streams; `first` holds the bytes that were already read from it."""
+    """Wrap a connection in asyncio streams; `first` holds the bytes that were already read
+    from it.
+    """
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader()
     reader.feed_data(first)
