@@ -88,7 +88,7 @@ def test_nothing_is_written_outside(tmp_path: Path, name: str) -> None:
     ("files", "text"),
     [
         ({"a": link("a", "a"), "a/b": b""}, "[Tt]oo many levels"),
-        ({"a": link("a", "gone", tarfile.LNKTYPE)}, "hard link to gone"),
+        ({"a": link("a", "gone", tarfile.LNKTYPE)}, "hard link target gone"),
         ({"a/..": b""}, "invalid entry name"),
     ],
 )
