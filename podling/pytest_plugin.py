@@ -54,7 +54,9 @@ def podling_clusters() -> "Iterator[Clusters]":
 def podling_cluster(
     request: pytest.FixtureRequest, podling_clusters: "Clusters"
 ) -> "Iterator[TestCluster]":
-    """A running cluster: shared by the run, or the test's own where its mark says so."""
+    """A running cluster. It is shared by all tests, unless the `podling` mark asks for a fresh
+    one.
+    """
     mark = request.node.get_closest_marker("podling")
     wanted = dict(mark.kwargs) if mark else {}
     if not wanted.pop("fresh", False):
@@ -66,6 +68,6 @@ def podling_cluster(
 
 @pytest.fixture
 def podling_namespace(podling_cluster: "TestCluster") -> "Iterator[ClusterNamespace]":
-    """A namespace of the test's own, deleted afterwards."""
+    """A new namespace for this test, deleted afterwards."""
     with podling_cluster.namespace() as namespace:
         yield namespace

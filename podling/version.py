@@ -11,13 +11,13 @@ from pathlib import Path
 
 SERIES = "0.2"
 BUILT = Path(__file__).with_name("VERSION")
-"""Holds the version in an sdist and in a wheel, which have no history."""
+"""The file that holds the version in an sdist or a wheel, which have no git history."""
 GIT_DIRECTORY = Path(__file__).resolve().parents[1] / ".git"
 
 
 @functools.cache
 def current() -> str:
-    """The version of this installation; its last part is 0 if the history is unknown."""
+    """Return the version of this installation. Its last part is 0 if the git history is unknown."""
     if BUILT.exists():
         return BUILT.read_text().strip()
     try:

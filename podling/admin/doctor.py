@@ -43,9 +43,9 @@ class Finding:
 
 
 def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]:
-    """Run every check; the registry of `image` is asked for it. Raises LauncherError.
+    """Run every check, including a request for `image` to its registry. Raises LauncherError.
 
-    Call this before any thread is started, because trials run in forked processes.
+    Call this before starting any thread, because some checks run in forked processes.
     """
     cluster = cluster_file.load(layout.cluster_file) if layout.cluster_file.exists() else None
     trial = capabilities.probe()
@@ -63,7 +63,9 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
 
 
 def isolation(abilities: Abilities, reason: str) -> Finding:
-    """Name the strongest isolation level; `reason` says why namespaces are not available."""
+    """Report the strongest available isolation level. `reason` explains why namespaces are
+    unavailable.
+    """
     if abilities.namespaces == "root":
         return Finding("isolation", True, "level container: pods get all kinds of namespaces")
     if abilities.namespaces == "user":
@@ -80,7 +82,7 @@ def isolation(abilities: Abilities, reason: str) -> Finding:
 
 
 def cgroups(abilities: Abilities) -> Finding:
-    """Say which limits of pods cgroups enforce."""
+    """Report which pod resource limits cgroups enforce."""
     if not abilities.unenforced:
         return Finding("cgroups", True, "CPU, memory and process limits are enforced")
     return Finding(
@@ -93,7 +95,7 @@ def cgroups(abilities: Abilities) -> Finding:
 
 
 def low_ports(abilities: Abilities) -> Finding:
-    """Say whether Services can listen on their own ports below 1024."""
+    """Report whether Services can listen on ports below 1024."""
     if abilities.low_ports:
         return Finding("low ports", True, "Services can listen on ports below 1024")
     return Finding(
@@ -105,7 +107,9 @@ def low_ports(abilities: Abilities) -> Finding:
 
 
 def _controllers() -> frozenset[str]:
-    """The trial may move this process into a systemd scope, which ends with it."""
+    """Return the usable cgroup controllers. This may move the process into a transient systemd
+    scope.
+    """
     try:
         return delegation.offered_controllers(f"podling-doctor-{os.getpid()}")
     except OSError:
@@ -142,7 +146,9 @@ def _disk(layout: Layout) -> Finding:
 
 
 async def _registry(image: str, settings: RegistrySettings) -> Finding:
-    """Any HTTP response counts, since credentials depend on the pod."""
+    """Check that the image's registry is reachable. Any HTTP response counts, as credentials vary
+    by pod.
+    """
     reference, failures = references.parse(image), []
     async with aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(ssl=verifying_context()),

@@ -1,4 +1,4 @@
-"""What is wrong with the cluster on this machine, and the remedy, for `podling status`."""
+"""Finds the problems of the cluster on this machine, and their remedies, for `podling status`."""
 
 import shutil
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ from podling.launcher.outdated import Outdated
 from podling.launcher.status import ClusterStatus
 
 DISK_FREE_MIN = 200 * 1024 * 1024
-"""Bytes; below this the kubelets evict pods too."""
+"""Minimum free disk space in bytes. The kubelets also start to evict pods below this."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,19 +22,19 @@ class Host:
     """The state of this machine's processes and of what they depend on."""
 
     stopped: tuple[str, ...] = ()
-    """Processes that do not run, and that nothing is about to start."""
+    """Processes that are not running and are not about to be restarted."""
     restarting: tuple[str, ...] = ()
     paused: tuple[str, ...] = ()
     outdated: Outdated = Outdated()  # noqa: RUF009 - it is frozen
     disk_free: int = DISK_FREE_MIN
     lost_address: str = ""
-    """The explanation, if the machine no longer has the address that it advertises."""
+    """An explanation if the machine no longer has its advertised address, otherwise empty."""
     misplaced_service: str = ""
-    """The systemd unit, if it starts the cluster of another directory."""
+    """The installed systemd unit, if it starts the cluster of a different directory."""
 
 
 def observe(layout: Layout, cluster: Cluster) -> Host:
-    """Look at the processes, the disk and the network interfaces."""
+    """Inspect this machine's processes, disk and network interfaces."""
     names = (*cluster.process_names, fork_client.NAME)
     processes = ClusterProcesses(layout)
     stopped = [name for name in names if processes.pid(name) is None]
@@ -57,7 +57,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
 
 
 def host_problems(host: Host, directory: str) -> Iterator[str]:
-    """Problems that any machine can have, alone or among others. Pure."""
+    """Yield the problems that a machine can have in a single- or multi-machine cluster. No I/O."""
     if host.lost_address:
         yield host.lost_address
     if host.outdated:
@@ -82,7 +82,7 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
 
 
 def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> Iterator[str]:
-    """Problems of a cluster that is on this machine alone. Pure."""
+    """Yield the problems of a single-machine cluster. No I/O."""
     running = any(each.pid for each in seen.replicas) or any(each.pid for each in seen.nodes)
     if not running and not host.restarting:
         yield "the cluster is down; start it with: podling up"
@@ -104,7 +104,7 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
 
 
 def notes(host: Host) -> Iterator[str]:
-    """What is worth knowing, but needs no action. Pure."""
+    """Yield informational messages that need no action. No I/O."""
     if host.outdated.newer:
         yield f"the cluster runs Podling {host.outdated.newer}, which is later than this command"
     if host.outdated.kept_shims and not host.outdated:

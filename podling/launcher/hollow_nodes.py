@@ -1,4 +1,4 @@
-"""What the command line knows of hollow nodes; their process is `programs.hollow_nodes`."""
+"""The command line's view of hollow nodes. The nodes themselves run in `programs.hollow_nodes`."""
 
 from dataclasses import dataclass
 from typing import Any
@@ -12,7 +12,7 @@ from podling.kube.objects import conditions, meta
 from podling.launcher.forking import process_lock
 
 REAL = f"{NODE.path()}?labelSelector=!{HOLLOW_LABEL}"
-"""Lists the nodes that are not hollow."""
+"""The API path that lists the nodes that are not hollow."""
 HOLLOW = f"{NODE.path()}?labelSelector={HOLLOW_LABEL}"
 LIST_SECONDS = 5.0
 DELETE_SECONDS = 30.0
@@ -20,16 +20,16 @@ DELETE_SECONDS = 30.0
 
 @dataclass(frozen=True, slots=True)
 class HollowNodesState:
-    """For `podling status`."""
+    """The state of a cluster's hollow nodes, for `podling status`."""
 
     count: int
     ready: int
-    """As the cluster sees them; 0 where no API server answers."""
+    """The number of hollow nodes that the API reports as Ready, or 0 if no API server responds."""
     pid: int | None
 
 
 def observe(layout: Layout, cluster: Cluster) -> HollowNodesState | None:
-    """None if the cluster has no hollow nodes."""
+    """Return the state of the hollow nodes, or None if the cluster has none."""
     if not cluster.hollow_nodes:
         return None
     try:
@@ -42,7 +42,7 @@ def observe(layout: Layout, cluster: Cluster) -> HollowNodesState | None:
 
 
 def are_ready(layout: Layout) -> bool:
-    """Whether their process runs, and has seen all of them Ready."""
+    """Return whether the hollow nodes' process is running and has seen all of them Ready."""
     try:
         return layout.ready(HOLLOW_NODES).read_text() == str(_pid(layout))
     except FileNotFoundError:
@@ -50,7 +50,7 @@ def are_ready(layout: Layout) -> bool:
 
 
 def delete_surplus(layout: Layout, cluster: Cluster) -> None:
-    """Delete the Nodes that are left from when the cluster had more. Raises LauncherError."""
+    """Delete the Nodes left over from a larger number of hollow nodes. Raises LauncherError."""
     try:
         with ApiProbe.of(layout).session(DELETE_SECONDS) as session:
             registered = {meta.name(node) for node in _list(session, cluster)}

@@ -1,6 +1,7 @@
-"""One cluster on this machine: make it, start what is missing, stop it.
+"""Manages one cluster on this machine: creates it, starts missing processes, and stops it.
 
-Blocking code, because it is the command line's: it starts processes and waits for conditions.
+The code is blocking because it serves the command line, which starts processes and waits for
+conditions.
 """
 
 import contextlib
@@ -46,7 +47,7 @@ from podling.node.runtime.shim.process_files import StateError
 
 LISTENER_SECONDS = 3.0
 DOWN_SECONDS = 120.0
-"""How long `down` waits for another command to be done."""
+"""Seconds that `down` waits for another command on the same cluster to finish."""
 
 
 class LocalCluster:
@@ -61,27 +62,27 @@ class LocalCluster:
         self._processes = ClusterProcesses(layout, say)
         self._pods = PodStopping(layout, say)
         self._fork_server: subprocess.Popen[bytes] | None = None
-        """Set if this process started it: a parent has to take note of its child's end."""
+        """The fork server's process if this process started it, because the parent must reap it."""
 
     def load(self) -> Cluster:
         return cluster_file.load(self.layout.cluster_file)
 
     def pid(self, name: str) -> int | None:
-        """The running process of that name."""
+        """Return the PID of the process `name`, or None if it is not running."""
         return self._processes.pid(name)
 
     def is_paused(self, name: str) -> bool:
-        """Whether it was stopped by SIGSTOP."""
+        """Return whether the process `name` was stopped by SIGSTOP."""
         return self._processes.is_paused(name)
 
     def up(self, spec: ClusterSpec, timeout: float, tether: int | None = None) -> Cluster:
-        """Make the cluster if there is none, start what does not run, return when all is Ready.
+        """Create the cluster if needed, start its missing processes, and wait until all is Ready.
 
-        `timeout`, in seconds, is for all of it; what was started by then goes on, and may be waited
-        for by another `up`.
+        `timeout` is in seconds and covers everything. Processes started by then keep running, and
+        another `up` can wait for them.
 
-        `tether` is the read end of a pipe: when its last write end is closed, because its
-        holder ended in whatever way, the whole cluster is killed and its folder removed.
+        `tether` is the read end of a pipe. When its last write end closes, however its holder
+        ended, the whole cluster is killed and its directory is removed.
         """
         deadline = Deadline(timeout, self._say)
         changes = reconfiguration.requested(spec, self._say)
@@ -114,9 +115,10 @@ class LocalCluster:
         return cluster
 
     def _stop_outdated(self, deadline: Deadline) -> bool:
-        """Stop what runs an earlier version; whether there was any.
+        """Stop the processes that run an earlier version, and return whether there were any.
 
-        A machine among others is left to `podling upgrade`, which checks the others first.
+        In a multi-machine cluster this is left to `podling upgrade`, which first checks the other
+        machines.
         """
         cluster = self.load()
         if cluster.machine is not None or not outdated.find(self.layout, cluster):
@@ -136,7 +138,9 @@ class LocalCluster:
         return True
 
     def _ensure_credentials(self, cluster: Cluster) -> None:
-        """Processes read certificates only at their start, so a renewed CA restarts them."""
+        """Create or renew credentials. A renewed CA stops the processes, which read it only at
+        startup.
+        """
         authority = self.layout.certificate("ca")
         before = authority.read_bytes() if authority.exists() else None
         for text in self._fork.ensure_credentials():
@@ -149,17 +153,17 @@ class LocalCluster:
         self._fork.ping()
 
     def start(self, name: str) -> int:
-        """Start one process of a cluster that is up; returns its pid."""
+        """Start one process of a running cluster and return its PID."""
         return self._fork.start(name)
 
     def down(
         self, *, purge: bool, keep_volumes: bool = False, grace_period: int | None = None
     ) -> bool:
-        """Stop every process, pods first; `purge` then forgets everything the cluster knew.
+        """Stop every process, pods first, and return whether there was a cluster.
 
-        Pods are stopped as by a deletion, within `grace_period` seconds if that is given. Without
-        it, a purge that keeps no data does not wait for hooks and grace periods. Returns whether
-        there was a cluster.
+        `purge` then deletes all of the cluster's data. Pods are stopped as if deleted, within
+        `grace_period` seconds if given. Without it, a purge that keeps no data skips hooks and
+        grace periods.
         """
         if not self._end_strays() and not self.layout.has_traces():
             return False
@@ -187,7 +191,7 @@ class LocalCluster:
         return True
 
     def _end_strays(self) -> bool:
-        """End the processes whose files were removed; whether there were any."""
+        """End the processes whose cluster files were removed, and return whether there were any."""
         found = strays.find(self.layout)
         if found:
             names = ", ".join(map(str, found))
@@ -199,10 +203,10 @@ class LocalCluster:
         return bool(found)
 
     def restart(self, timeout: float, *, pods: bool, new_code: bool) -> None:
-        """Start every process again, with the certificates that are on disk by now.
+        """Restart the cluster's processes, so that they load the certificates now on disk.
 
-        Shims, and with them the pods, only if `pods`; the fork server, which has imported the
-        code that they run, only for `new_code`.
+        Shims, and with them the pods, restart only if `pods` is true. The fork server, which holds
+        the imported code of all processes, restarts only if `new_code` is true.
         """
         deadline = Deadline(timeout, self._say)
         with self.one_at_a_time(deadline):
@@ -216,7 +220,9 @@ class LocalCluster:
         self.up(ClusterSpec(), deadline.remaining)
 
     def _stop_pods_and_agents(self, grace_period: int | None) -> None:
-        """The agents end before their shims, or they would try to restart what those stop."""
+        """Stop the pods, then the node agents. Agents must end before their shims, or they restart
+        pods.
+        """
         with self._pods.stopped(grace_period):
             nodes = [name for name in self.running() if name.startswith("node-")]
             self.stop([name for name in nodes if not name.endswith(SHIM_SUFFIX)])
@@ -233,12 +239,16 @@ class LocalCluster:
             self.stop([name])
 
     def running(self) -> list[str]:
-        """The cluster's processes, found without `cluster.yaml`, which may be damaged."""
+        """Return the cluster's running processes, without reading `cluster.yaml`, which may be
+        damaged.
+        """
         return self._processes.running()
 
     @contextlib.contextmanager
     def one_at_a_time(self, deadline: Deadline, *, any_owner: bool = False) -> Iterator[None]:
-        """Two `up` or `down` at once wait for each other."""
+        """Hold the cluster's command lock, so that concurrent `up` and `down` commands wait for
+        each other.
+        """
 
         def take() -> BinaryIO | None:
             self.layout.create(any_owner=any_owner)  # Each time: `down --purge` removes it.
@@ -250,7 +260,9 @@ class LocalCluster:
             yield
 
     def _defer_to_supervisor(self, deadline: Deadline) -> None:
-        """If there is one, it starts the fork server: all processes then belong to its service."""
+        """If a supervisor is installed, let it start the fork server, so all processes are in its
+        service.
+        """
         if self.pid(supervision.NAME) is None and supervision.start_service(self.layout):
             deadline.wait_for(lambda: self.pid(supervision.NAME), lambda: "the service to start")
         deadline.wait_for(
@@ -288,7 +300,9 @@ class LocalCluster:
         tether: int | None,
         deadline: Deadline,
     ) -> None:
-        """Have one that answers; its lock is held from the moment on in which it is started."""
+        """Ensure that a responding fork server runs. A new one holds its lock from the moment it
+        starts.
+        """
         deadline.wait_for(
             lambda: self._fork.answers() or self.pid(fork_client.NAME) is None,
             lambda: f"the fork server (pid {self.pid(fork_client.NAME)}) to answer, or to end",
@@ -311,14 +325,18 @@ class LocalCluster:
             raise ClusterError(f"the fork server ended at once:\n{why}")
 
     def _reap_fork_server(self) -> None:
-        """Take note of its end, if it was ours; it has let go of its lock, so it does no more."""
+        """Reap the fork server if this process started it. It has released its lock, so it is
+        finished.
+        """
         if self._fork_server is not None:
             self._fork_server.kill()
             self._fork_server.wait()
             self._fork_server = None
 
     def _find_listener(self, cluster: Cluster) -> socket.socket:
-        """Bound again, or from a replica that has it; both take a moment after a kill."""
+        """Bind the API listener again or copy it from a running replica. Both take a moment after a
+        kill.
+        """
 
         def find() -> socket.socket | None:
             with contextlib.suppress(addresses.AddressError):
@@ -330,7 +348,9 @@ class LocalCluster:
         return addresses.listen(cluster)
 
     def _inherit_listener(self, cluster: Cluster) -> socket.socket | None:
-        """The API listener from a replica that still runs, where the fork server was killed."""
+        """Copy the API listener from a replica that is still running after the fork server was
+        killed.
+        """
         for name in cluster.api_processes:
             holder = process_lock.holder(self.layout.lock(name))
             if holder is not None and holder.listener is not None:
@@ -339,11 +359,11 @@ class LocalCluster:
         return None
 
     def stop(self, names: Sequence[str]) -> None:
-        """SIGTERM, then SIGKILL for those still running."""
+        """Stop the named processes with SIGTERM, then with SIGKILL if they are still running."""
         self._processes.stop(names)
 
     def _sweep(self) -> None:
-        """End what pods of a shim that was killed left behind."""
+        """Clean up the processes and mounts that the pods of a killed shim left behind."""
         for state in (self.layout.root / "data").glob("*/shim"):
             try:
                 leftovers.kill_leftovers(state)

@@ -29,7 +29,9 @@ _HEAD = re.compile(r"(\d{4}-\S+Z) \w+ +\S+ (?:podling\.)?(\S+): ")
 
 @dataclass(frozen=True, slots=True, order=True)
 class Line:
-    """A line of a log. One that continues a record, as a traceback does, has that record's head."""
+    """One log line. A continuation line, as in a traceback, has the time and logger of its
+    record.
+    """
 
     time: str
     logger: str = field(compare=False)
@@ -37,7 +39,7 @@ class Line:
 
 
 class _LogFile:
-    """One process's log, read on from where the last read ended, across rotations."""
+    """Reads one process's log incrementally, following it across rotations."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

@@ -1,4 +1,4 @@
-"""Finds out which isolation, resource limits and ports this machine allows the current user."""
+"""Detects which isolation, resource limits and ports this machine allows the current user."""
 
 import contextlib
 import socket
@@ -20,11 +20,11 @@ class Abilities:
     """The kernel features that the nodes of this machine can use."""
 
     namespaces: str
-    """How they create mount namespaces: `root`, `user` (in a user namespace) or `none`."""
+    """How nodes create mount namespaces: `root`, `user` (in a user namespace) or `none`."""
     controllers: frozenset[str]
-    """The cgroup controllers that they may use."""
+    """The cgroup controllers that the nodes may use."""
     low_ports: bool
-    """Whether they may listen on ports below 1024."""
+    """Whether the nodes may listen on ports below 1024."""
 
     @property
     def unenforced(self) -> str:
@@ -35,7 +35,7 @@ class Abilities:
 
 
 def of_nodes(layout: Layout, cluster: Cluster) -> Abilities | None:
-    """Ask a running shim what it found when it started. None if no shim responds."""
+    """Return the abilities that a running shim detected at startup, or None if no shim responds."""
     for node in cluster.nodes:
         with contextlib.suppress(OSError, protocol.ProtocolError):
             found = _hello(layout, shim_of(node.name))

@@ -7,21 +7,25 @@ from podling.cluster.layout import Layout
 from podling.launcher.forking import fork_client, running_code
 
 FIRST_SHIM_SUFFIX = "-launcher"
-"""What the first release called a node's shim."""
+"""The suffix of a node's shim process name in the first release."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outdated:
-    """True if there is something to restart."""
+    """The processes that run an outdated version. Truthy if any must be restarted."""
 
     version: str = ""
-    """What those processes run."""
+    """The Podling version that the outdated processes run."""
     restart: tuple[str, ...] = ()
     """The processes that must be restarted."""
     kept_shims: tuple[str, ...] = ()
-    """Old shims that today's kubelet can talk to. They stay, so that their pods keep running."""
+    """Old shims that the current kubelet can talk to. They are kept so that their pods keep
+    running.
+    """
     newer: str = ""
-    """Set if a process runs this later version; then nothing is restarted."""
+    """The version of a process that is newer than the installed one. If set, nothing is
+    restarted.
+    """
 
     def __bool__(self) -> bool:
         return bool(self.restart)
@@ -32,7 +36,7 @@ class Outdated:
 
 
 def find(layout: Layout, cluster: Cluster) -> Outdated:
-    """Compare what runs with what is installed."""
+    """Compare the versions of the running processes with the installed one."""
     installed = running_code.installed()
     first_shims = [node.name + FIRST_SHIM_SUFFIX for node in cluster.nodes]
     version, restart, kept = "", [], []

@@ -1,7 +1,7 @@
-"""Has the agents of a cluster's nodes stop their pods gracefully, before anything else is stopped.
+"""Asks the node agents to stop their pods gracefully before any other process is stopped.
 
-`podling.programs.adapters.halt_server` describes the protocol. The pods of a node whose agent does
-not take part, such as that of an older release, are left to its shim, which gives them 5 seconds.
+`podling.programs.adapters.halt_server` describes the protocol. If an agent does not take part, for
+example because it is of an older release, its shim stops the pods and gives them 5 seconds.
 """
 
 import contextlib
@@ -25,11 +25,11 @@ from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateE
 
 VERSION = 1
 START_SECONDS = 10.0
-"""How long an agent that is starting may take to listen."""
+"""Seconds that a starting agent may take before it listens."""
 SILENCE_SECONDS = 15.0
-"""An agent reports once a second; after this long without a report it counts as stuck."""
+"""Seconds without a report after which an agent counts as stuck. It reports once a second."""
 MARGIN_SECONDS = 15.0
-"""Added to a grace period: for a hook that used it up, and for SIGKILL to take effect."""
+"""Seconds added to a grace period, for a hook that used it up and for SIGKILL to take effect."""
 NAMED_PODS = 3
 
 
@@ -39,14 +39,14 @@ def socket_name(node: str) -> str:
 
 @dataclass(slots=True)
 class _Agent:
-    """The connection to one agent, and what it reported last."""
+    """The connection to one node agent, and its latest report."""
 
     node: str
     connection: socket.socket
     silence: Deadline = field(default_factory=lambda: Deadline(SILENCE_SECONDS))
     unread: bytes = b""
     pods: dict[str, int] | None = None
-    """Those that still run, with their grace periods; None before the first report."""
+    """The pods still running, with their grace periods. None before the first report."""
 
 
 class PodStopping:
@@ -85,7 +85,7 @@ class PodStopping:
             yield
 
     def _resume(self, name: str) -> bool:
-        """Whether the process runs; if it was paused, it continues."""
+        """Resume the process if it is paused, and return whether it is running."""
         holder = process_lock.holder(self._layout.lock(name))
         if holder is not None:
             with contextlib.suppress(ProcessLookupError):
@@ -93,7 +93,9 @@ class PodStopping:
         return holder is not None
 
     def _resume_pods(self, nodes: list[str]) -> None:
-        """A container that `podling chaos` has paused could not handle its stop signal."""
+        """Resume containers that `podling chaos` paused, so that they can handle their stop
+        signal.
+        """
         paused = [each.pid for each in process_table.all_processes() if each.state == "T"]
         for node, pid in itertools.product(nodes, paused):
             with contextlib.suppress(StateError, OSError):
@@ -122,7 +124,7 @@ class PodStopping:
         return wait_for(attempt, START_SECONDS, lambda: "its agent")
 
     def _follow(self, agents: list[_Agent]) -> bool:
-        """Read the reports that have come and drop the agents that are done; whether all are."""
+        """Read pending reports and drop the agents that are done. Return whether all are done."""
         for agent in list(agents):
             try:
                 self._read(agent)

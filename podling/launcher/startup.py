@@ -26,11 +26,11 @@ class StartedProcess:
 
     pid: int
     log_offset: int
-    """Where in its log this life begins."""
+    """The offset in the log at which the output of this run of the process begins."""
 
 
 class Startup:
-    """Needs a fork server that answers; progress is reported to `say`."""
+    """Starts missing processes through a running fork server. Progress is reported to `say`."""
 
     def __init__(self, layout: Layout, cluster: Cluster, say: Callable[[str], None]) -> None:
         self._layout = layout
@@ -41,7 +41,7 @@ class Startup:
         self._started: dict[str, StartedProcess] = {}
 
     def _start_missing(self) -> None:
-        """Start what neither runs nor was started before, and fail if that has ended."""
+        """Start the missing processes, and fail if one that was already started has exited."""
         missing = [
             name for name in self._cluster.process_names if self._processes.pid(name) is None
         ]
@@ -54,7 +54,9 @@ class Startup:
         self._check_alive()
 
     def run(self, deadline: Deadline) -> None:
-        """Raises ClusterError if a process ends, or at the deadline."""
+        """Start the processes and wait until all is Ready. Raises ClusterError on an exit or
+        timeout.
+        """
         cluster, waiting_for = self._cluster, "the processes to start"
 
         def ready() -> bool:
@@ -96,7 +98,9 @@ class Startup:
             raise ClusterError(str(error)) from None
 
     def _register_again(self, deleted: Sequence[str]) -> None:
-        """An agent registers its node when it starts; the pods are its shim's and go on."""
+        """Restart the agents of deleted Nodes so that they register again. Their pods keep
+        running.
+        """
         for name in deleted:
             if name not in self._started:
                 self._say(f"{name} was deleted from the cluster: its agent registers it again")
@@ -120,7 +124,9 @@ class Startup:
 
 
 def unready_nodes(node_list: Any, wanted: Sequence[str]) -> dict[str, str]:
-    """Those of the `wanted` names that are not Ready in a NodeList, and why: "" if not there."""
+    """Map each `wanted` node that is not Ready in a NodeList to the reason, or "" if it is
+    missing.
+    """
     nodes = {meta.name(node): node for node in node_list["items"]}
     return {
         name: _complaint(nodes[name]) if name in nodes else ""

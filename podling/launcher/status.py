@@ -1,6 +1,6 @@
-"""What a cluster on this machine looks like right now, for `podling status` and chaos.
+"""The current status of a cluster on this machine, for `podling status` and `podling chaos`.
 
-Each replica is asked at its own address, all at once, because one that hangs never answers.
+All replicas are queried concurrently at their own addresses, because a hung one never responds.
 """
 
 import dataclasses
@@ -19,33 +19,37 @@ from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.hollow_nodes import HollowNodesState
 
 ASK_SECONDS = 3.0
-"""Longer than a replica takes to find that it has no quorum."""
+"""Timeout of a status query in seconds. It is longer than a replica takes to notice a lost
+quorum.
+"""
 STATE_PATH = "/debug/state"
-"""Served by every API server to administrators."""
+"""The API path of a replica's state, which every API server serves to administrators."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaState:
     name: str
     role: str
-    """leader, follower, candidate, pre-candidate; or `down`, or `silent` (it runs, mute)."""
+    """The Raft role (leader, follower, candidate, pre-candidate), `down`, or `silent` (no
+    response).
+    """
     term: int | None
     commit_index: int | None
     applied_index: int | None
     pid: int | None
-    """Of the API server's process, which schedules and controls as well."""
+    """The PID of the API server's process, which also runs the scheduler and the controllers."""
     store_pid: int | None = None
     serves: bool = False
-    """Whether it passes `/readyz`, which takes a quorum."""
+    """Whether the replica passes `/readyz`, which requires a quorum."""
     error: str = ""
-    """Why it runs and does not serve."""
+    """The reason why the replica is running but not serving."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeState:
     name: str
     ready: str
-    """True, False or Unknown, as the cluster sees it."""
+    """The node's Ready condition according to the API: True, False or Unknown."""
     address: str
     pid: int | None
     shim_pid: int | None
@@ -59,7 +63,7 @@ class ClusterStatus:
     nodes: tuple[NodeState, ...]
     hollow_nodes: HollowNodesState | None = None
     grpc_target: str = ""
-    """Where gRPC clients on this machine reach a replica that runs."""
+    """The gRPC target at which clients on this machine reach a running replica."""
 
     def to_json(self) -> dict[str, Any]:
         content = dataclasses.asdict(self)
@@ -69,13 +73,15 @@ class ClusterStatus:
 
     @property
     def leader(self) -> str | None:
-        """The leader; of two that believe to be it, the one of the higher term."""
+        """The name of the Raft leader, or None. If two replicas claim to lead, the higher term
+        wins.
+        """
         leaders = [r for r in self.replicas if r.role == "leader"]
         return max(leaders, key=lambda r: r.term or 0).name if leaders else None
 
 
 def observe(layout: Layout) -> ClusterStatus:
-    """Ask every replica, and one of them for the nodes; raises ClusterFileError."""
+    """Query all replicas and nodes and return the cluster's status. Raises ClusterFileError."""
     cluster = cluster_file.load(layout.cluster_file)
     probe, processes = ApiProbe.of(layout), ClusterProcesses(layout)
     with ThreadPoolExecutor(len(cluster.replicas) + 1) as pool:
@@ -111,7 +117,7 @@ def _replica(processes: ClusterProcesses, probe: ApiProbe, replica: ReplicaEntry
 
 
 def readiness(cluster: Cluster, probe: ApiProbe, timeout: float) -> dict[str, str]:
-    """Each node's Ready condition; empty where no API server answers."""
+    """Return each node's Ready condition, or {} if no API server responds."""
     try:
         nodes = probe.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL, timeout)
     except ProbeError:

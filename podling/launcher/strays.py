@@ -1,4 +1,4 @@
-"""Finds the processes of a cluster whose directory was removed, and their lock files with it."""
+"""Finds the processes of a cluster whose directory, including their lock files, was removed."""
 
 import contextlib
 import os
@@ -13,13 +13,13 @@ from podling.cluster.layout import Layout
 from podling.node.runtime.shim import process_table
 
 TITLE = re.compile(rb"podling: (\S+) \(")
-"""How the fork server names itself and its children."""
+"""Matches the process title that the fork server gives itself and its children."""
 TERM_SECONDS, KILL_SECONDS = 10.0, 30.0
 
 
 @dataclass(frozen=True, slots=True)
 class Stray:
-    """A process of the cluster that no lock file names."""
+    """A cluster process that is no longer recorded in any lock file."""
 
     name: str
     process: process_table.Stat
@@ -29,7 +29,8 @@ class Stray:
 
 
 def find(layout: Layout) -> list[Stray]:
-    """This user's processes that were started in the cluster's directory and have lost their lock.
+    """Return this user's processes that run in the cluster's directory but have lost their lock
+    file.
 
     They are recognized by their title and their working directory.
     """
@@ -45,7 +46,7 @@ def find(layout: Layout) -> list[Stray]:
 
 
 def check_none(layout: Layout) -> None:
-    """Raise LauncherError if there are any."""
+    """Raise LauncherError if the cluster has stray processes."""
     if found := find(layout):
         raise LauncherError(
             f"files of the cluster in {layout.root} were removed while it was running, and "
@@ -54,7 +55,9 @@ def check_none(layout: Layout) -> None:
 
 
 def end(found: list[Stray]) -> None:
-    """SIGTERM, so that shims end their pods; then SIGKILL, also for what they have started."""
+    """Send SIGTERM to the strays, so that shims stop their pods, then SIGKILL them and their
+    children.
+    """
     below = [process_table.descendants(each.process.pid) for each in found]
     children = [stat for pids in below for pid in pids if (stat := process_table.stat(pid))]
     ending = []
@@ -77,7 +80,7 @@ def _runs_in(pid: int, root: str) -> bool:
 
 
 def _has_lost(pid: int, lock: str) -> bool:
-    """Whether the process has that lock file open although it was deleted."""
+    """Return whether the process still has the deleted lock file `lock` open."""
     if os.stat(f"/proc/{pid}").st_uid != os.geteuid():
         return False
     for descriptor in os.listdir(f"/proc/{pid}/fd"):

@@ -1,7 +1,7 @@
-"""Keeps this machine's processes running, and has systemd do that from boot on.
+"""The supervisor, which keeps this machine's processes running, and its systemd service.
 
-The supervisor only notices that a process is missing. `podling up` starts it, in a process of its
-own: with whatever version is installed by then, and inside the unit's cgroup.
+The supervisor only detects that a process is missing. It then runs `podling up` as a separate
+process, which uses whatever version is installed by then and stays inside the unit's cgroup.
 """
 
 import contextlib
@@ -20,14 +20,17 @@ from podling.launcher.forking import fork_client, process_lock
 
 NAME = "supervisor"
 INTERVAL, INTERVAL_MAX = 1.0, 30.0
-"""Seconds between two looks; doubled while `up` fails."""
+"""The first and the maximum interval between checks in seconds. It doubles while `up` fails."""
 UP_SECONDS = 20
 
 KEPT_VARIABLES = (
     "PATH", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy",
     "SSL_CERT_FILE", "SSL_CERT_DIR",
 )  # fmt: skip
-"""A service inherits nothing from the shell; these say how other servers are reached."""
+"""Environment variables copied into the service, which inherits nothing from the shell.
+
+They determine how other servers are reached.
+"""
 
 UNIT = """\
 # Written by `podling install`.
@@ -56,17 +59,17 @@ WantedBy={target}
 
 
 def command(layout: Layout, *arguments: str) -> list[str]:
-    """Of this installation's command line, for this cluster."""
+    """Return the argv that runs this installation's `podling` command on this cluster."""
     return [sys.executable, "-I", "-m", "podling", "--dir", str(layout.root), *arguments]
 
 
 def spawn(layout: Layout, *arguments: str) -> "subprocess.Popen[bytes]":
-    """Start a command that may outlive this process."""
+    """Start a `podling` command that may outlive this process."""
     return subprocess.Popen(command(layout, *arguments), start_new_session=True)
 
 
 def supervise(layout: Layout) -> None:
-    """Start what is missing, until SIGTERM. Raises LauncherError and AlreadyRunning."""
+    """Restart missing processes until SIGTERM. Raises LauncherError and AlreadyRunning."""
     process_lock.hold(layout.lock(NAME))
     # An exception, so that `subprocess.call` ends an `up` that is under way.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
@@ -80,12 +83,14 @@ def supervise(layout: Layout) -> None:
 
 
 def start_service(layout: Layout) -> bool:
-    """Start the service that `podling install` made, if there is one; whether that worked."""
+    """Start the service that `podling install` created, if any, and return whether that worked."""
     return _control(layout, "start")
 
 
 def stop_service(layout: Layout) -> None:
-    """Stop it and wait, or its ExecStop could stop the next cluster in this folder."""
+    """Stop the service and wait for it, or its ExecStop could stop the next cluster in this
+    directory.
+    """
     if "SERVICE_RESULT" not in os.environ:  # systemd.exec(5): set for ExecStop
         _control(layout, "stop")
 
@@ -98,7 +103,9 @@ def _control(layout: Layout, verb: str) -> bool:
 
 
 def unit(layout: Layout, *, user: bool) -> str:
-    """The text of a systemd service; `user`: for a user's own service manager."""
+    """Return the text of the systemd unit. With `user`, it is for the user's own service
+    manager.
+    """
     private = _private_variables()
     environment = [
         f"Environment={_quoted(f'{name}={value}')}"
@@ -116,7 +123,9 @@ def unit(layout: Layout, *, user: bool) -> str:
 
 
 def save_private_environment(layout: Layout) -> None:
-    """Write the variables that `unit` leaves out, because everyone can read a unit."""
+    """Write the secret variables to a private file. `unit` omits them because units are
+    world-readable.
+    """
     lines = [
         '{}="{}"\n'.format(name, re.sub(r'([\\"$`])', r"\\\1", value))
         for name, value in _private_variables().items()
@@ -136,19 +145,21 @@ def _kept_variables() -> dict[str, str]:
 
 
 def _private_variables() -> dict[str, str]:
-    """Proxy URLs that hold a password."""
+    """Return the proxy environment variables whose URLs contain a password."""
     kept = _kept_variables().items()
     return {name: value for name, value in kept if name.lower().endswith("proxy") and "@" in value}
 
 
 def cluster_of(unit_file: Path) -> Path | None:
-    """The `cluster.yaml` of the cluster that a unit starts; None if it is not one of ours."""
+    """Return the `cluster.yaml` of the cluster that a unit starts, or None if it is not Podling's
+    unit.
+    """
     found = re.search(r"^ConditionPathExists=(.*/cluster\.yaml)$", unit_file.read_text(), re.M)
     return Path(found[1].replace("%%", "%")) if found else None
 
 
 def misplaced_service(layout: Layout) -> Path | None:
-    """The unit of `podling install`, if the cluster's directory was moved or copied since."""
+    """Return the unit of `podling install` if the cluster's directory was since moved or copied."""
     with contextlib.suppress(OSError):
         *systemctl, _, name = shlex.split(layout.service.read_text())
         path = unit_directory(user="--user" in systemctl) / name
@@ -159,14 +170,14 @@ def misplaced_service(layout: Layout) -> Path | None:
 
 
 def unit_directory(*, user: bool) -> Path:
-    """Where systemd looks for the units of an administrator, or of this user (systemd.unit(5))."""
+    """Return systemd's directory for the administrator's units or this user's (systemd.unit(5))."""
     if not user:
         return Path("/etc/systemd/system")
     return Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "systemd" / "user"
 
 
 def _quoted(word: str) -> str:
-    """systemd.syntax(7)."""
+    """Quote a word for a unit file, following systemd.syntax(7)."""
     return (
         '"'
         + word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%").replace("\n", "\\n")

@@ -1,4 +1,4 @@
-"""The programs that a cluster's processes run, each wired together from its components.
+"""The programs that a cluster's processes run, each assembled from its components.
 
     replica, store, node, shim     the processes of `podling up`
     machine_agent, hollow_nodes    the processes of clusters with several machines or hollow nodes

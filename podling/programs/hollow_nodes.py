@@ -26,11 +26,15 @@ from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
 log = logging.getLogger(__name__)
 
 TRANSPORT = HttpTransportConfig(max_requests=64, probe_timeout=10.0)
-"""Its own load makes an API server slow to answer, which is no reason to leave it."""
+"""Transport settings with a long probe timeout: this process's own load slows the API server
+down.
+"""
 
 
 class _EventsLast(Client):
-    """Creates one Event at a time, so that they do not hold up the status of pods, or leases."""
+    """A client that creates one Event at a time, so that Events do not delay pod status or
+    leases.
+    """
 
     def __init__(self, transport: Transport, *, user_agent: str) -> None:
         super().__init__(transport, user_agent=user_agent)
@@ -44,7 +48,9 @@ class _EventsLast(Client):
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
-    """Run until SIGTERM. The containers are lost then, as when a node reboots."""
+    """Run the hollow nodes until SIGTERM. Their containers are lost then, as when a node
+    reboots.
+    """
     return components.run_process(_serve(layout, cluster, name))
 
 

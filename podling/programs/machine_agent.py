@@ -1,4 +1,4 @@
-"""The agent of a machine in a cluster that has several (`podling.admin.agent`)."""
+"""The machine agent process of a multi-machine cluster (`podling.admin.agent`)."""
 
 import contextlib
 import socket
@@ -26,7 +26,9 @@ REQUEST_SECONDS = 10.0
 
 
 def run(layout: Layout, cluster: Cluster, _name: str, listener: int | None) -> int:
-    """Run until it is signalled to stop; `listener` is that of the local API address."""
+    """Run the machine agent until it is signaled to stop. `listener` is the local API address's
+    socket.
+    """
     api = addresses.listen(cluster) if listener is None else socket.socket(fileno=listener)
     return components.run_process(_serve(layout, cluster, api))
 

@@ -1,4 +1,6 @@
-"""The agent of one node: runtime, kubelet, service proxy and DNS; its shim is apart."""
+"""The agent process of one node: runtime, kubelet, service proxy and DNS. Its shim runs
+separately.
+"""
 
 import os
 import sys
@@ -39,7 +41,7 @@ from podling.programs.node_network import NodeNetwork, internal_address, machine
 HTTPS = 443
 RESTART_BACKOFF_CAP = 300.0
 EVENT_DELAY = 0.04
-"""Seconds: a little longer than the start of a container takes."""
+"""Seconds by which Events are delayed. It is a little longer than a container takes to start."""
 LEASE_RENEWALS = 4
 """A node's lease lasts this many renewal intervals (upstream: 40 s and 10 s)."""
 
@@ -52,7 +54,9 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 
 def _migrate_pod_logs(data: Path) -> None:
-    """The first release kept the logs of containers in `pod-logs`."""
+    """Move container logs from `pod-logs`, where the first release kept them, to their current
+    place.
+    """
     old = data / "pod-logs"
     for file in list(old.glob("*/*/*")):
         target = data / "log" / log_directory.PODS / file.relative_to(old)
@@ -127,13 +131,13 @@ def _runtime(
 
 
 def _api_port(cluster: Cluster) -> int:
-    """Where the Service `kubernetes` is served, if this user may not bind the port that it says."""
+    """Return the port of the Service `kubernetes` if this user may not bind 443, otherwise 0."""
     port = actual_port(cluster.dns_address, HTTPS)
     return 0 if port == HTTPS else port
 
 
 def _search_path() -> str:
-    """Pods find the programs of Podling's own environment first, `python3` above all."""
+    """Return the PATH for pods, with Podling's own environment first, mainly for its `python3`."""
     own = str(Path(sys.executable).parent)
     return os.pathsep.join([own, os.environ.get("PATH", os.defpath)])
 

@@ -1,4 +1,6 @@
-"""The network side of a node's agent: pod network, service proxy, DNS, other machines."""
+"""The networking parts of a node's agent: pod network, service proxy, DNS, links to other
+machines.
+"""
 
 from collections.abc import Iterator
 from ipaddress import IPv4Network
@@ -32,7 +34,7 @@ from podling.proxy.services.service_proxy import ServiceProxy
 
 
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
-    """An address of the node that other machines cannot reach: for DNS."""
+    """Return the address for the node's DNS server, which other machines cannot reach."""
     return str(IPv4Network(cluster.network)[0xFE01]) if cluster.machine else node.address
 
 
@@ -42,7 +44,7 @@ def machine_address(cluster: Cluster) -> str:
 
 
 class NodeNetwork:
-    """`pods` is for the runtime."""
+    """Builds the networking components of a node. Its `pods` is the pod network for the runtime."""
 
     def __init__(
         self, layout: Layout, cluster: Cluster, node: NodeEntry, machines: RosterWatch
@@ -62,7 +64,7 @@ class NodeNetwork:
     def components(
         self, informers: InformerFactory, events: EventRecorder, on_death: OnDeath
     ) -> Iterator[Component]:
-        """In the order in which they are started."""
+        """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
         sockets = SharedListeners(self._layout.socket(fork_client.NAME), self.pods.source_socket)
         backend = self._backend(informers) if cluster.machine else None

@@ -1,4 +1,4 @@
-"""The process of one replica: API server, scheduler and controllers; its store has another."""
+"""The process of one replica: API server, scheduler and controllers. Its store runs separately."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -66,7 +66,7 @@ from podling.programs.adapters.storage_socket.storage_client import StorageClien
 SCHEDULER = User("system:kube-scheduler", (AUTHENTICATED,))
 CONTROLLERS = User("system:kube-controller-manager", (AUTHENTICATED,))
 STANDBY_SECONDS = 2.0
-"""After its start, a replica that leads nothing fills the caches with which it could."""
+"""Seconds after its start at which a standby replica fills the caches it needs to take over."""
 
 # Have the tables of all types read and cached once, in the fork server, for every replica.
 built_in(StrategyConfig())
@@ -177,7 +177,9 @@ def _api_config(
 
 
 def _disabled_plugins(cluster: Cluster) -> frozenset[str]:
-    """Where no controller creates default ServiceAccounts, pods need none, as with envtest."""
+    """Disable the ServiceAccount admission plugin if no controller creates default ones, like
+    envtest.
+    """
     has_accounts = selection.SERVICE_ACCOUNT in selection.enabled(cluster.controllers)
     return frozenset(() if has_accounts else ["ServiceAccount"])
 
@@ -214,7 +216,9 @@ def _tls_files(layout: Layout, entry: ReplicaEntry) -> TlsFiles:
 
 
 class Managers:
-    """Scheduler and controllers of one replica: both compete for their Lease, caches stay warm."""
+    """The scheduler and controllers of one replica. Each competes for its Lease and keeps warm
+    caches.
+    """
 
     def __init__(
         self, layout: Layout, cluster: Cluster, identity: str, server: ApiServer, stop: Shutdown
@@ -236,7 +240,7 @@ class Managers:
         self._controllers = self._controller_manager(layout, cluster)
 
     def components(self) -> list[Component]:
-        """In the order in which they are started."""
+        """Return the components in the order in which they are started."""
         return [
             self._controllers,
             self._standby,
@@ -317,7 +321,9 @@ class Managers:
         )
 
     def _has_ended(self, replica: str) -> bool:
-        """Known only of the replicas of this machine."""
+        """Return whether a replica's process has ended. This is only known for replicas on this
+        machine.
+        """
         return replica in self._local and process_lock.holder(self._layout.lock(replica)) is None
 
     async def _schedule(self) -> None:

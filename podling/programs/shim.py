@@ -24,6 +24,10 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 
 def node_files(hidden: Path) -> NodeFiles:
-    """Pods do not see `hidden`, but they see this Python, even if it is there or in /tmp."""
+    """Return the node's file view for pods: without `hidden`, but with this Python even if it is
+    there.
+
+    The same holds if this Python is installed in /tmp.
+    """
     paths = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix, *sys.path)}
     return NodeFiles(os.path.realpath(hidden), tuple(sorted(filter(os.path.exists, paths))))

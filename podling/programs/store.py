@@ -1,6 +1,6 @@
-"""The process of one replica's store: Raft, the log, the keys, and nothing else.
+"""The process of one replica's store, which runs only Raft, the log and the key-value state.
 
-It is apart from the API server so that consensus does not wait for whatever clients ask there.
+It is separate from the API server, so that consensus never waits for API requests.
 """
 
 from pathlib import Path
@@ -36,7 +36,7 @@ from podling.programs.adapters.storage_socket.storage_server import Service, Sto
 
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
-"""Of what every process has: the API server hands out the store's metrics with its own."""
+"""The prefix of the store's process metrics, which the API server serves next to its own."""
 
 
 class LostData(LauncherError):
@@ -52,7 +52,9 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 
 def _check_log(data: Path, cluster: Cluster) -> None:
-    """A replica that has forgotten what it acknowledged could have others forget it, too."""
+    """Raise LostData if the WAL is gone: the replica could make others lose acknowledged writes
+    too.
+    """
     if any((data / "wal").glob("*.wal")):
         return
     # An older copy of the log is no remedy among several replicas: it forgets writes just the same.

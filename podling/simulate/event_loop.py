@@ -99,7 +99,7 @@ class VirtualTime:
     def _run_next(self) -> "VirtualLoop":
         self.callbacks += 1
         if self.callbacks - self._moved_at > STALL:
-            raise Stuck(f"time stands still at {self.now:.6f}: {self._ready[0][1]!r} goes on")
+            raise Stuck(f"time stands still at {self.now:.6f}: {self._ready[0][1]!r} keeps running")
         loop, handle = self._ready.popleft()
         loop.run(handle)
         return loop
@@ -110,7 +110,7 @@ class VirtualTime:
         """
         timers = self._timers
         if not timers:
-            raise Stuck("nothing is left that could happen")
+            raise Stuck("no callbacks or timers are left")
         self.now = max(self.now, timers[0][0])
         self._moved_at = self.callbacks
         while timers and timers[0][0] <= self.now:

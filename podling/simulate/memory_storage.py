@@ -67,7 +67,9 @@ class MemoryStorage:
     ) -> ListResult:
         self._fail_read()
         if revision > self._revision:
-            raise FutureRevision(f"revision {revision} has not happened, now is {self._revision}")
+            raise FutureRevision(
+                f"revision {revision} is in the future; the current one is {self._revision}"
+            )
         if revision and revision < self._compacted:
             raise Compacted(self._compacted)
         at = revision or self._revision
@@ -137,7 +139,9 @@ class MemoryStorage:
     async def compact(self, revision: int) -> None:
         self._fail_read()
         if revision > self._revision:
-            raise FutureRevision(f"revision {revision} has not happened, now is {self._revision}")
+            raise FutureRevision(
+                f"revision {revision} is in the future; the current one is {self._revision}"
+            )
         if revision <= self._compacted:
             return
         self._compacted = revision

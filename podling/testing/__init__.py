@@ -1,4 +1,4 @@
-"""What the pytest plugin hands out: clusters and namespaces for tests.
+"""The clusters and namespaces that the pytest plugin gives to tests.
 
-Nothing here is imported by the product; tests in another framework may use it.
+The product itself imports nothing from here. Tests in other frameworks may use it too.
 """

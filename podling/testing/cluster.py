@@ -1,4 +1,4 @@
-"""A running cluster, and a namespace of it, as a test sees them."""
+"""Handles to a running cluster and to one of its namespaces, for tests."""
 
 import contextlib
 import json
@@ -25,18 +25,20 @@ from podling.launcher.local_cluster import LocalCluster
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 KUBECTL_SECONDS = 90.0
 UP_SECONDS = 180.0
-"""For a busy machine: a process that ends is noticed at once."""
+"""The timeout of `up` in seconds, long enough for a busy machine. Exits are noticed immediately."""
 REQUEST_SECONDS = 60.0
 FAILOVER_SECONDS = 5.0
-"""Short, so that a test which freezes a replica soon turns to another one."""
+"""The request timeout with several replicas. It is short so that a frozen replica is soon
+skipped.
+"""
 
 
 class KubectlError(Exception):
-    """kubectl ended with an error; the text has its arguments, exit code and output."""
+    """kubectl failed. The message contains its arguments, exit code and output."""
 
 
 class TestCluster:
-    """A cluster that answers."""
+    """A running cluster for tests, with access through a client and through kubectl."""
 
     __test__ = False  # not a test class, whatever its name
 
@@ -47,17 +49,17 @@ class TestCluster:
         self._rng = rng
 
     def up(self, spec: ClusterSpec | None = None) -> None:
-        """Start what does not run; returns when all is Ready."""
+        """Start the processes that are not running and wait until all is Ready."""
         self.launcher.up(spec or ClusterSpec(), UP_SECONDS, self._tether)
 
     @property
     def kubeconfig(self) -> Path:
-        """The administrator's, for any client."""
+        """The path of the administrator's kubeconfig, which works with any client."""
         return self.launcher.layout.kubeconfig
 
     @contextlib.asynccontextmanager
     async def client(self) -> AsyncIterator[Client]:
-        """A client of Podling's own, as administrator."""
+        """Yield Podling's own API client, authenticated as administrator."""
         layout = self.launcher.layout
         cluster = self.launcher.load()
         transport = replicas_transport(layout, cluster, ADMIN)
@@ -68,7 +70,7 @@ class TestCluster:
             await transport.close()
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
-        """Run the real kubectl; returns its standard output, raises KubectlError."""
+        """Run the real kubectl and return its standard output. Raises KubectlError."""
         done = subprocess.run(
             self.kubectl_command(*arguments),
             env=self.kubectl_environment(),
@@ -98,10 +100,11 @@ class TestCluster:
 
     @contextlib.contextmanager
     def namespace(self) -> Iterator["ClusterNamespace"]:
-        """A new namespace, deleted afterwards without waiting for its end.
+        """Yield a new namespace, and delete it afterwards without waiting for the deletion to
+        finish.
 
         It has its ServiceAccount and `kube-root-ca.crt`, unless their controller is turned off.
-        Raises ProbeError if the cluster does not answer.
+        Raises ProbeError if the cluster does not respond.
         """
         name = "test-" + "".join(self._rng.choices(NAME_LETTERS, k=8))
         body = json.dumps({"metadata": {"name": name}}).encode()
@@ -121,14 +124,16 @@ class TestCluster:
 
     @contextlib.contextmanager
     def _requests(self) -> Iterator[Callable[[str, str, bytes], bytes]]:
-        """Sends method, path and body as administrator: quicker than kubectl, which is optional."""
+        """Yield a function that sends an admin request. It is faster than kubectl, which is
+        optional.
+        """
         cluster = self.launcher.load()
         address, port = cluster.api_address, cluster.api_port
         with ApiProbe.of(self.launcher.layout).session(REQUEST_SECONDS) as session:
             yield lambda method, path, body: session.request(method, address, port, path, body)
 
     def remove(self) -> None:
-        """End the cluster and remove all of it."""
+        """Stop the cluster and remove all its files."""
         self.launcher.down(purge=True)
         with contextlib.suppress(OSError):
             self.kubeconfig.parent.rmdir()

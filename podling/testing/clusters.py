@@ -1,4 +1,4 @@
-"""The clusters of one test process: made when first asked for, gone when it ends."""
+"""The clusters of one test process, created on first use and removed when the process ends."""
 
 import contextlib
 import os
@@ -17,7 +17,7 @@ from podling.testing.cluster import TestCluster
 
 
 class Clusters:
-    """Makes clusters in folders of their own, each tied to the life of this process."""
+    """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
 
     def __init__(self) -> None:
         # Every fork server inherits the read end; the kernel closes the write end with us, ...
@@ -29,7 +29,7 @@ class Clusters:
         self._failed: dict[ClusterSpec, LauncherError] = {}
 
     def shared(self, replicas: int = 1, nodes: int = 1, **options: Any) -> TestCluster:
-        """The one cluster of that size that tests share; raises LauncherError.
+        """Return the cluster of this size that tests share. Raises LauncherError.
 
         `options` are further fields of `ClusterSpec`, such as `hollow_nodes`.
         """
@@ -46,7 +46,7 @@ class Clusters:
 
     @contextlib.contextmanager
     def fresh(self, replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator[TestCluster]:
-        """A cluster for one test."""
+        """Yield a new cluster for one test, and remove it afterwards."""
         cluster = self._make(ClusterSpec(replicas, nodes, **options))
         try:
             yield cluster
@@ -54,7 +54,7 @@ class Clusters:
             cluster.remove()
 
     def close(self) -> None:
-        """End the shared clusters; one that does not end by itself is killed."""
+        """Stop the shared clusters. One that does not stop by itself is killed."""
         with contextlib.ExitStack() as stack:
             stack.callback(os.close, self._read)
             stack.callback(self._cut_tether)
@@ -83,4 +83,4 @@ class Clusters:
 
 
 def _quiet(_: str) -> None:
-    """Progress is for the command line."""
+    """Discard a progress message, which is only useful on the command line."""

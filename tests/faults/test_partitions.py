@@ -86,7 +86,7 @@ async def test_a_stale_read_does_not_pass(members: Members, networks: Networks) 
     """What the judgement is worth: a read of a member that is cut off, which it gives to who asks
     for no more, is slipped in as one that asked for the newest."""
     stale = RangeRequest(b"k/0", serializable=True)
-    with pytest.raises(AssertionError, match="a stale answer"):
+    with pytest.raises(AssertionError, match="stale response"):
         async with Rig(members, 25) as rig:
             networks.cut([0], [1, 2])
             await rig.ready(members[1], members[2])

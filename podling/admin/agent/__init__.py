@@ -1,6 +1,6 @@
-"""The agent of a machine: the process `machine`, on each machine of a cluster that has several.
+"""The machine agent: the process `machine`, which runs on each machine of a multi-machine cluster.
 
-It follows the roster and forwards the local API address to a replica that serves, admits and
-removes machines, rotates certificates, and reports for `podling status`. Consensus, scheduling and
-pods go on without it.
+It follows the roster, forwards the local API address to a serving replica, admits and removes
+machines, rotates certificates, and reports for `podling status`. Consensus, scheduling and pods
+keep working without it.
 """

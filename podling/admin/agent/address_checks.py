@@ -1,4 +1,4 @@
-"""Whether a joining machine's address and pod range fit into the cluster. Pure."""
+"""Checks that a joining machine's address and pod range fit into the cluster. No I/O."""
 
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
@@ -10,7 +10,10 @@ from podling.kube.objects.meta import Object
 
 
 def check(cluster: Cluster, machine: Machine, nodes: Iterable[Object]) -> None:
-    """Raises MachineError. A Node that exists under the machine's name keeps its pod range."""
+    """Raise MachineError if the machine's address or pod range conflicts with the cluster.
+
+    If a Node with the machine's name already exists, it keeps its pod range.
+    """
     for network in (cluster.network, cluster.load_balancer_network):
         # It would get a server certificate for the address of a Service.
         if IPv4Address(machine.address) in IPv4Network(network):

@@ -1,4 +1,4 @@
-"""Calls the agents of other machines, from a process of the cluster."""
+"""The client with which a cluster process calls the agents of other machines."""
 
 from typing import TypeVar
 
@@ -16,11 +16,13 @@ ANSWER_MAX = 64 * 1024
 
 
 class AgentError(OSError):
-    """No answer, or a refusal."""
+    """Another machine's agent did not respond or rejected the request."""
 
 
 def session(layout: Layout, identity: str) -> aiohttp.ClientSession:
-    """Shows the certificate of `identity`; the caller closes it."""
+    """Return an HTTP session with the client certificate of `identity`. The caller must close
+    it.
+    """
     connector = aiohttp.TCPConnector(ssl=tls.client_context(layout, identity))
     return aiohttp.ClientSession(connector=connector, auto_decompress=False)
 
@@ -34,9 +36,10 @@ async def call(
     answer: type[T],
     timeout: float,
 ) -> T:
-    """The answer to a `request` such as `GET /v1/hello` (see `messages`). Raises AgentError.
+    """Send a `request` such as `GET /v1/hello` (see `messages`) and return the parsed response.
 
-    The other machine is not trusted: it may neither redirect our certificate nor fill our memory.
+    Raises AgentError. The other machine is not trusted, so redirects are not followed and the
+    response size is limited.
     """
     method, path = request.split()
     url, limit = f"https://{machine.address}:{AGENT_PORT}{path}", aiohttp.ClientTimeout(timeout)

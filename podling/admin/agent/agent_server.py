@@ -1,4 +1,4 @@
-"""The agent's HTTPS server: who may ask for what. `messages` lists the requests."""
+"""The machine agent's HTTPS server and its authorization rules. `messages` lists the requests."""
 
 import asyncio
 import ssl
@@ -23,11 +23,13 @@ from podling.kube.objects.errors import ApiError
 
 BODY_MAX = 64 * 1024
 IDLE_SECONDS = 30.0
-"""For a request to arrive, and for its answer: anonymous callers hold nothing longer."""
+"""Timeout in seconds for a request and its response, so anonymous callers cannot hold
+connections.
+"""
 
 
 class AgentServer:
-    """Component."""
+    """The component that serves the machine agent's HTTPS API."""
 
     name = "agent-server"
 
@@ -122,7 +124,7 @@ class AgentServer:
         return _json({})
 
     def _authorize(self, request: web.Request, *allowed: str) -> set[str]:
-        """The caller's groups; raises PermissionError unless one is `allowed`."""
+        """Return the caller's groups. Raises PermissionError unless one of them is `allowed`."""
         groups = _groups(request)
         if self._reporter.is_revoked(groups):
             raise PermissionError("this machine was removed from the cluster")

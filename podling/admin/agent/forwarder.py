@@ -1,7 +1,7 @@
-"""The local address of the API: each connection is passed on to a replica that serves.
+"""Forwards each connection on the local API address to a replica that is serving.
 
-Bytes only; TLS ends at the API server. Connections to a replica that has stopped serving are reset
-once another one serves, so that watches move on instead of going silent.
+Only bytes are copied, and TLS ends at the API server. Connections to a replica that has stopped
+serving are reset once another one serves, so that watches reconnect instead of going silent.
 """
 
 import asyncio
@@ -17,7 +17,9 @@ CHUNK_BYTES = 256 * 1024
 
 
 class Forwarder:
-    """Component: accepts from `listener`, and connects to the same port of a replica."""
+    """The component that accepts connections on `listener` and relays them to the same port of a
+    replica.
+    """
 
     def __init__(self, listener: socket.socket, own_address: str, monitor: ReplicaMonitor) -> None:
         self._listener = listener
@@ -28,7 +30,7 @@ class Forwarder:
         self._tasks = TaskSet(self.name)
         self._server: asyncio.Server | None = None
         self._relays: dict[asyncio.StreamWriter, str] = {}
-        """The replica's address for each client."""
+        """The address of the replica that each client connection is relayed to."""
         monitor.subscribers.append(self._fail_over)
 
     async def start(self) -> None:
@@ -46,7 +48,9 @@ class Forwarder:
         return {each.address for each in self._monitor.serving}
 
     def _candidates(self) -> Iterable[str]:
-        """Those that serve first: this machine's own, then in an order of this process's own."""
+        """Return replica addresses by preference: serving first, then the local one, then a
+        per-process order.
+        """
         serving = self._serving()
         replicas = (each.address for each in self._monitor.roster.replicas)
         return sorted(replicas, key=lambda a: (a not in serving, a != self._own_address, hash(a)))
@@ -74,7 +78,9 @@ class Forwarder:
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """The end of one direction ends both: HTTP over TLS has no half-closed connections."""
+    """Copy bytes in one direction, then close both: HTTP over TLS has no half-closed
+    connections.
+    """
     with contextlib.closing(writer), contextlib.suppress(OSError):
         while (data := await reader.read(CHUNK_BYTES)) and not writer.is_closing():
             writer.write(data)

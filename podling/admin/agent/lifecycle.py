@@ -1,7 +1,7 @@
-"""What a machine does to itself: it rotates its certificates, and stops when it was removed.
+"""Rotates this machine's certificates, and stops the machine once it is removed from the cluster.
 
-Processes read their certificates when they start, so a rotation ends with a restart, as an upgrade
-does: the pods keep running. Replicas take turns, and only while all of them serve.
+Processes read their certificates at startup, so a rotation ends with a restart, as an upgrade does.
+The pods keep running. Replicas restart one at a time, and only while all of them are serving.
 """
 
 import asyncio
@@ -25,11 +25,15 @@ log = logging.getLogger(__name__)
 INTERVAL = 2.0
 REQUEST_SECONDS = 10.0
 ROTATE_FROM, ROTATE_BY = 0.7, 0.9
-"""Shares of a certificate's lifetime, as for upstream's kubelet."""
+"""The fractions of a certificate's lifetime between which it is rotated, as in upstream's
+kubelet.
+"""
 
 
 def is_due(age: float, me: Machine, replicas: tuple[Machine, ...], serving: set[Machine]) -> bool:
-    """Whether to rotate now; `age` is the share of the lifetime that has passed. Pure."""
+    """Return whether to rotate certificates now. `age` is the elapsed fraction of their
+    lifetime.
+    """
     if age >= ROTATE_BY or me not in replicas:
         return age >= ROTATE_FROM
     turn = ROTATE_FROM + (ROTATE_BY - ROTATE_FROM) * replicas.index(me) / len(replicas)
@@ -37,7 +41,7 @@ def is_due(age: float, me: Machine, replicas: tuple[Machine, ...], serving: set[
 
 
 class Lifecycle:
-    """Component."""
+    """The component that rotates this machine's certificates and stops it after its removal."""
 
     name = "lifecycle"
 
@@ -101,7 +105,9 @@ class Lifecycle:
         return False
 
     async def _command(self, *arguments: str) -> None:
-        """In a process that outlives this one, which it stops."""
+        """Run a `podling` command in a separate process, which outlives this one because it stops
+        it.
+        """
         process = supervision.spawn(self._layout, *arguments)
         while process.poll() is None:  # noqa: ASYNC110 - the event loop would kill its own child
             await asyncio.sleep(INTERVAL)

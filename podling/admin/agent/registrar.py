@@ -1,8 +1,8 @@
-"""Admits machines to the cluster and removes them; the agent of every replica can.
+"""Admits machines to the cluster and removes them. The agent of every replica can do this.
 
-A join uses the token, takes a place in the roster, and adds a learner to the store, in that order
-and each repeatably: whatever is interrupted shows in `podling status`, and can be joined again or
-removed.
+A join consumes the token, adds the machine to the roster, and adds a learner to the store, in that
+order. Each step is idempotent: an interrupted join shows up in `podling status`, and the machine
+can join again or be removed.
 """
 
 import asyncio
@@ -59,7 +59,9 @@ BINDING: Object = {
 
 
 class Registrar:
-    """Component. Its methods raise MachineError, and the errors of the client."""
+    """The component that admits and removes machines. Its methods raise MachineError and API
+    errors.
+    """
 
     name = "registrar"
 
@@ -73,7 +75,9 @@ class Registrar:
         clock: WallClock,
         fatal: OnDeath,
     ) -> None:
-        """`client` is of this machine's own API server; `store` is None beside an etcd."""
+        """`client` talks to this machine's own API server. `store` is None with an external
+        etcd.
+        """
         self._layout = layout
         self._cluster = cluster
         self._client = client
@@ -89,7 +93,9 @@ class Registrar:
         await self._tasks.close()
 
     async def preflight(self, request: JoinRequest, caller: str) -> Offer:
-        """Whether the machine could join; it listens on its ports meanwhile."""
+        """Check that a machine could join, and return the offer. The machine listens on its ports
+        meanwhile.
+        """
         machine = request.machine
         current = await self._check(request, caller)
         others = current.without(machine).machines
@@ -98,7 +104,11 @@ class Registrar:
         return Offer(self._settings(), current, running=running)
 
     async def _check_with(self, other: Machine, request: JoinRequest) -> bool:
-        """False if `other` is down, or has not opened its ports yet: it may be joining, too."""
+        """Check the joining machine's version and ports from the machine `other`.
+
+        Return False if `other` is down or has not opened its ports yet, since it may be joining
+        too.
+        """
         machine = request.machine
         try:
             async with agent_client.session(self._layout, ADMIN) as session:
@@ -152,7 +162,10 @@ class Registrar:
         return Offer(self._settings(), current, files)
 
     def sign(self, machine: Machine, requests: Mapping[str, str]) -> dict[str, str]:
-        """Certificates by file name. Of a request only the key counts, never its subject."""
+        """Sign a machine's CSRs and return the certificates by file name.
+
+        Only the public key of a request is used, never its subject.
+        """
         authority = credentials.authority(self._layout, self._cluster, self._clock)
         try:
             return {
@@ -209,7 +222,7 @@ class Registrar:
         return current
 
     async def _used_token(self, request: JoinRequest) -> Object:
-        """Its Secret as it is to be written."""
+        """Validate the join token and return its Secret, updated to record this use."""
         token = Token.parse(request.token)
         try:
             secret = await self._client.get(kinds.SECRET, tokens.PREFIX + token.id, NAMESPACE)
@@ -232,7 +245,10 @@ class Registrar:
         self._monitor.update(roster, meta.resource_version(written))
 
     async def _reconcile(self) -> None:
-        """There is work only while a replica does not serve, and after `backup --every`."""
+        """Periodically publish the roster, promote learners and record the backup schedule.
+
+        There is only work while a replica is not serving, and after `backup --every`.
+        """
         while True:
             with contextlib.suppress(ApiError, TransportError):
                 await (self._note_backups() if self._monitor.serving else self._publish())
@@ -244,14 +260,18 @@ class Registrar:
         return config_files.decode(self._layout.cluster_file.read_bytes())
 
     async def _note_backups(self) -> None:
-        """The schedule is a file of this machine; the roster remembers it when that is lost."""
+        """Record in the roster whether this machine has a backup schedule, in case the machine is
+        lost.
+        """
         uid, scheduled = membership.entry(self._cluster).uid, self._layout.backup_schedule.exists()
         if scheduled != (uid in self._monitor.roster.backup_makers):
             with contextlib.suppress(ValueError):  # A damaged roster is published again.
                 await self._edit(lambda roster: roster.with_backups(uid, scheduled=scheduled))
 
     async def _publish(self) -> None:
-        """Write our copy of the roster if the cluster is new or restored, or has lost its own."""
+        """Write the local copy of the roster to a cluster that is new, restored, or has lost its
+        roster.
+        """
         ours = self._monitor.roster
         empty = {"metadata": {"name": CONFIG_MAP, "namespace": NAMESPACE}}
         for kind, obj in (
@@ -276,7 +296,7 @@ class Registrar:
         await self._write(stored, ours)
 
     async def _delete_objects(self, machine: Machine) -> None:
-        """Its Node, and the mirror pods of its replica."""
+        """Delete a machine's Node and the mirror pods of its replica."""
         mirrors = {"fieldSelector": f"spec.nodeName={machine.replica.name}"}
         await self._client.raw("DELETE", kinds.POD.path(NAMESPACE), query=mirrors)
         with contextlib.suppress(NotFound):

@@ -1,4 +1,4 @@
-"""Volume folders over several machines: the agent of the machine with the disk does the work."""
+"""Volume directories across machines: the agent of the machine that has the disk does the work."""
 
 from podling.admin.agent import agent_client
 from podling.cluster import roster
@@ -9,14 +9,16 @@ from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
 
 TIMEOUT = 20.0
-"""Seconds; a removal that takes longer goes on, and is asked for again."""
+"""Request timeout in seconds. A removal that takes longer continues and is requested again."""
 
 
 class RemoteVolumes(VolumeFolders):
-    """For the provisioner, on whichever replica leads."""
+    """The provisioner's access to volume directories on any machine, from whichever replica
+    leads.
+    """
 
     def __init__(self, layout: Layout, *, shared: bool) -> None:
-        """`shared`: whether there is a folder that all machines mount."""
+        """`shared` tells whether there is a directory that all machines mount."""
         super().__init__(layout.volumes)
         self._layout = layout
         self._shared = shared
@@ -32,7 +34,7 @@ class RemoteVolumes(VolumeFolders):
             raise OSError(f"no machine of the cluster has the node of {csi['volumeHandle']}")
 
     async def remove(self, csi: Object) -> None:
-        """The volumes of a machine that was removed went with it."""
+        """Remove a volume's directory. Does nothing if its machine has left the cluster."""
         if csi["driver"] == own_volumes.SHARED:
             await super().remove(csi)
         elif machine := self._machine(csi):

@@ -1,6 +1,6 @@
-"""Which replicas there are, and which of them serve.
+"""Tracks the cluster's replicas and which of them are serving.
 
-One request finds out both: a linearizable read of the roster, which fails without a quorum.
+One request determines both: a linearizable read of the roster, which fails without a quorum.
 """
 
 import asyncio
@@ -23,18 +23,20 @@ log = logging.getLogger(__name__)
 
 INTERVAL = 1.0
 TIMEOUT = 3.0
-"""Seconds; longer than an election."""
+"""Timeout of a probe in seconds. It is longer than a Raft election."""
 
 
 class ReplicaMonitor:
-    """Component; keeps this machine's copy of the roster up to date."""
+    """The component that probes the replicas and keeps this machine's copy of the roster up to
+    date.
+    """
 
     name = "replica-monitor"
 
     def __init__(
         self, layout: Layout, uid: str, session: aiohttp.ClientSession, fatal: OnDeath
     ) -> None:
-        """`uid` is this machine's."""
+        """`uid` is the UID of this machine."""
         self._uid = uid
         self._layout = layout
         self._session = session
@@ -53,7 +55,7 @@ class ReplicaMonitor:
         await self._tasks.close()
 
     def update(self, current: Roster, resource_version: str) -> None:
-        """Take a roster that was read or written, unless a newer one is known."""
+        """Adopt a roster that was read or written, unless a newer one is already known."""
         if int(resource_version) > self._resource_version:
             self._resource_version = int(resource_version)
             if current != self.roster:
@@ -94,7 +96,9 @@ class ReplicaMonitor:
         return False
 
     async def _check_removed(self, replica: Machine) -> None:
-        """A removed machine can no longer read the roster that says so."""
+        """Ask a replica's agent whether this machine was removed, since it then cannot read the
+        roster.
+        """
         hello = await agent_client.call(
             self._session, replica, "GET /v1/hello", answer=Hello, timeout=TIMEOUT
         )

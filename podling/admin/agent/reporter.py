@@ -1,4 +1,4 @@
-"""How this machine is, and its links to the others; measured when it is asked for."""
+"""Reports the health of this machine and of its links to the others, measured on request."""
 
 import asyncio
 import json
@@ -40,11 +40,13 @@ class Reporter:
     monitor: ReplicaMonitor
     store: StoreMembers | None
     client: Client | None
-    """Of this machine's own API server."""
+    """A client of this machine's own API server, or None if it has none."""
     clock: WallClock
 
     def hello(self, groups: Set[str]) -> Hello:
-        """For a caller whose certificate has these groups."""
+        """Return the response to `GET /v1/hello` for a caller whose certificate has these
+        groups.
+        """
         return Hello(
             self.layout.certificate("ca").read_text(),
             self.clock(),
@@ -77,7 +79,9 @@ class Reporter:
         )
 
     def _unbound_ports(self, uid: str) -> tuple[int, ...]:
-        """By binding: a connection would have to pass the firewall."""
+        """Return this machine's ports that nothing listens on. It tests by binding, to bypass the
+        firewall.
+        """
         me = self.monitor.roster.find(uid)
         if me is None:
             return ()
@@ -98,7 +102,7 @@ class Reporter:
             return 0
 
     async def closed_ports(self, other: Machine) -> list[int]:
-        """Of those that this machine needs to reach there."""
+        """Return the ports of `other` that this machine needs but cannot reach."""
         closed = await self._closed_tcp_ports(other, DIAL_SECONDS)
         if closed or not (
             self.cluster.has_private_network and self.cluster.nodes and other.has_node

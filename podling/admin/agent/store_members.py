@@ -1,4 +1,4 @@
-"""The members of the store, by etcd's Cluster service on the socket of this machine's own."""
+"""Manages store membership through etcd's Cluster service on this machine's own store socket."""
 
 import contextlib
 import logging
@@ -22,14 +22,16 @@ CHANNEL_OPTIONS = (
 
 
 class StoreMembers:
-    """Changes raise MachineError; each can be repeated."""
+    """A client for store membership. Changes are idempotent and raise MachineError."""
 
     def __init__(self, channel: grpc.aio.Channel) -> None:
         self._cluster = rpc_pb2_grpc.ClusterStub(channel)
         self._maintenance = rpc_pb2_grpc.MaintenanceStub(channel)
 
     async def add_learner(self, machine: Machine) -> int:
-        """Returns its member id."""
+        """Add a machine's replica as a learner, unless it is already a member, and return its
+        member ID.
+        """
         with _explained():
             member = await self._find(machine)
             if member is None:
@@ -44,7 +46,7 @@ class StoreMembers:
         return member is not None and bool(member.name)
 
     async def check_no_other_learner(self, machine: Machine) -> None:
-        """Raises TryAgain: the store takes one learner at a time."""
+        """Raise TryAgain if another learner exists, because the store allows only one at a time."""
         with _explained():
             members = await self._members()
         for member in members:
@@ -61,7 +63,7 @@ class StoreMembers:
                 await self._cluster.MemberRemove(request, timeout=TIMEOUT)
 
     async def promote_learners(self) -> None:
-        """Make voters of those that have caught up; the store refuses the others."""
+        """Promote the learners that have caught up to voters. The store rejects the others."""
         with contextlib.suppress(grpc.aio.AioRpcError):
             listed = await self._cluster.MemberList(rpc_pb2.MemberListRequest(), timeout=TIMEOUT)
             for member in listed.members:
@@ -71,7 +73,7 @@ class StoreMembers:
                     log.info("promoted %s to a voter", member.name)
 
     async def role(self) -> str:
-        """Of this machine's member, as `Report.store` has it."""
+        """Return the role of this machine's store member, as a value of `Report.store`."""
         try:
             status = await self._maintenance.Status(rpc_pb2.StatusRequest(), timeout=STATUS_TIMEOUT)
         except grpc.aio.AioRpcError as error:

@@ -1,13 +1,13 @@
-"""A backup is one tar.gz, which holds all secrets of the cluster:
+"""The backup archive: one tar.gz file, which contains all of the cluster's secrets.
 
-    version        the number of this format; the first backups of format 1 lack it
+    version        the format number; the first backups of format 1 lack it
     snapshot       the store at one revision, as `etcdctl snapshot save` writes it
     cluster.yaml   settings and address ranges, which the stored objects refer to
-    images.yaml    names that are mapped to commands, if there are any
-    backups.json   the machine's schedule of backups, if it has one
-    pki/           the certificate authority, and the key of service accounts' tokens
+    images.yaml    image names that are mapped to commands, if there are any
+    backups.json   the machine's backup schedule, if it has one
+    pki/           the CA and the signing key of service account tokens
 
-What is in volumes is not part of it, nor are pulled images.
+Volume contents and pulled images are not included.
 """
 
 import asyncio
@@ -57,14 +57,16 @@ SCHEDULE = "backups.json"
 MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, *KEYS, *OPTIONAL)
 SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
-"""So that no client has seen a later resourceVersion (etcd, "Disaster recovery")."""
+"""Added to the revision on restore, so it exceeds any that clients saw (etcd, "Disaster
+recovery").
+"""
 
 Progress = Callable[[Callable[[], str]], contextlib.AbstractContextManager[object]]
 """Shows the text that the given function returns, for as long as the context lasts."""
 
 
 class BackupError(LauncherError):
-    """The text says what to do."""
+    """A backup or restore failed. The message tells the user what to do."""
 
 
 def save(
@@ -74,7 +76,7 @@ def save(
     planned: Schedule | None = None,
     progress: Progress = contextlib.nullcontext,
 ) -> None:
-    """Write a backup, whole or not at all; `planned`: the schedule that it is one of.
+    """Write a backup atomically. `planned` is the schedule that it belongs to, if any.
 
     Raises LauncherError.
     """
@@ -120,7 +122,9 @@ def _size(directory: Path) -> int:
 
 
 def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
-    """From a store that has a quorum, or else from the files of stores that are all stopped."""
+    """Save a snapshot from a store that has a quorum or, if all stores are stopped, from their
+    files.
+    """
     running = [r for r in cluster.replicas if process_lock.holder(layout.lock(store_of(r.name)))]
     try:
         if not running:
@@ -141,7 +145,7 @@ def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
 
 
 async def _has_quorum(address: str) -> bool:
-    """By a linearizable read, after which the member has all that was acknowledged."""
+    """Test for a quorum with a linearizable read, which also brings the member up to date."""
     async with grpc.aio.insecure_channel(address) as channel:
         try:
             await KVStub(channel).Range(RangeRequest(key=b"/"), timeout=SNAPSHOT_SECONDS)
@@ -153,11 +157,14 @@ async def _has_quorum(address: str) -> bool:
 def restore(
     layout: Layout, path: Path, spec: ClusterSpec, given: Set[str], *, new_keys: bool
 ) -> Schedule | None:
-    """Make a new cluster with a backup's objects, keys and settings, and what `spec` was `given`.
+    """Create a new cluster from a backup's objects, keys and settings, with the `given` options of
+    `spec`.
 
-    It has a new cluster id, so that no member of the old one can be taken for one of its own.
-    With `new_keys` keys and static tokens are left out, and `up` generates other keys. Returns the
-    former schedule, which does not go on by itself: its folder may be gone. Raises LauncherError.
+    The cluster gets a new cluster ID, so that no member of the old one can be mistaken for its own.
+    With `new_keys`, keys and static tokens are not restored and `up` generates new keys.
+
+    Return the old backup schedule, which is not resumed automatically because its directory may be
+    gone. Raises LauncherError.
     """
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
@@ -188,7 +195,7 @@ def restore(
 
 
 def _extract(path: Path, folder: Path) -> None:
-    """Only the names that a backup has, and only their content."""
+    """Extract the content of the known backup files into `folder`, ignoring all other members."""
     (folder / "pki").mkdir()
     try:
         with gzip.open(path) as stream, tarfile.open(None, "r|", stream) as archive:
@@ -211,7 +218,9 @@ def _extract(path: Path, folder: Path) -> None:
 
 
 def _restore_stores(layout: Layout, cluster: Cluster, snapshot: Path) -> Cluster:
-    """Returns the cluster with the ids that its members got."""
+    """Restore each replica's store from the snapshot, and return the cluster with the new member
+    IDs.
+    """
     urls = {replica.name: [replica.peer_url] for replica in cluster.replicas}
     replicas = []
     for replica in cluster.replicas:
@@ -235,6 +244,6 @@ def _restore_stores(layout: Layout, cluster: Cluster, snapshot: Path) -> Cluster
 
 @contextlib.contextmanager
 def _scratch(layout: Layout) -> Iterator[Path]:
-    """In the cluster's folder, which pods do not see."""
+    """Yield a temporary directory inside the cluster's directory, which pods cannot see."""
     with tempfile.TemporaryDirectory(dir=layout.root / "run") as folder:
         yield Path(folder)

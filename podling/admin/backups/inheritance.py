@@ -1,4 +1,6 @@
-"""What a restored cluster takes from the one that was saved: all that is not given anew. Pure."""
+"""The settings that a restored cluster inherits from its backup unless they are given again. No
+I/O.
+"""
 
 import dataclasses
 from collections.abc import Set
@@ -11,9 +13,10 @@ from podling.cluster.settings import STORED
 
 
 def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
-    """`spec` with the former sizes and timings, but for the `given` options.
+    """Return `spec` with the backup's sizes and timings, except for the `given` options.
 
-    Sizes are those of one machine, and so are the default timings.
+    Sizes are inherited only between single-machine clusters, and timings only if they were not the
+    default.
     """
     inherited: dict[str, Any] = {}
     if not spec.advertise and not former.machine:
@@ -25,9 +28,10 @@ def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
 
 
 def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
-    """`cluster` with the former value of every setting that is at its default and was not `given`.
+    """Return `cluster` with the backup's value for each setting that is at its default and not
+    `given`.
 
-    Raises LauncherError if the result does not fit the objects of the backup.
+    Raises LauncherError if the result does not fit the objects in the backup.
     """
     own = given | ({"max_nodes"} if cluster.machine else set())
     inherited = {

@@ -1,7 +1,7 @@
-"""Scheduled backups, and their retention.
+"""Scheduled backups and their retention.
 
-The schedule is a file that says when the last one was made, so it survives restarts. The work is
-done by `podling backup` in a process of its own.
+The schedule is a file that records when the last backup was made, so it survives restarts. Each
+backup is made by `podling backup` in a separate process.
 """
 
 import asyncio
@@ -22,31 +22,31 @@ from podling.launcher import supervision
 log = logging.getLogger(__name__)
 
 INTERVAL, RETRY = 5.0, 60.0
-"""Seconds between two looks at the schedule, and after a backup that failed."""
+"""Seconds between checks of the schedule, and before retrying a failed backup."""
 SUFFIX = ".tar.gz"
 
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
     every: float
-    """Seconds."""
+    """The interval between backups, in seconds."""
     keep: int
     folder: str
     prefix: str
-    """Of the files; those of other clusters and machines in the folder are left alone."""
+    """The file name prefix of these backups. Other clusters' and machines' files are left alone."""
     last: float = 0.0
-    """When the last one was made, in seconds since the epoch."""
+    """The time of the last backup, in seconds since the epoch."""
 
     def encode(self) -> str:
         return json.dumps(dataclasses.asdict(self))
 
     def command(self) -> str:
-        """The command line that begins such a schedule."""
+        """Return the command line that sets up this schedule."""
         every = f"{self.every / 3600:g}h" if self.every % 3600 == 0 else f"{self.every:.10g}s"
         return f"podling backup {shlex.quote(self.folder)} --every {every} --keep {self.keep}"
 
     def made(self) -> list[Path]:
-        """Oldest first."""
+        """Return the existing backup files of this schedule, oldest first."""
         return sorted(Path(self.folder).glob(f"{self.prefix}-{'[0-9]' * 8}T*Z{SUFFIX}"))
 
     def next_file(self, now: float) -> Path:
@@ -66,13 +66,15 @@ def save(layout: Layout, schedule: Schedule) -> None:
 
 
 def load(layout: Layout) -> Schedule | None:
-    """None if there is none. Raises OSError, TypeError or ValueError."""
+    """Return the backup schedule, or None if there is none. Raises OSError, TypeError or
+    ValueError.
+    """
     path = layout.backup_schedule
     return Schedule(**json.loads(path.read_bytes())) if path.exists() else None
 
 
 def is_overdue(layout: Layout, now: float) -> bool:
-    """Whether there is a schedule that is not being kept."""
+    """Return whether a scheduled backup is overdue, or the schedule is unreadable."""
     try:
         schedule = load(layout)
     except (OSError, TypeError, ValueError):
@@ -81,7 +83,9 @@ def is_overdue(layout: Layout, now: float) -> bool:
 
 
 class ScheduledBackups:
-    """Component. It never touches the folder of the backups, which may be a mount that hangs."""
+    """The component that starts due backups. It never touches their directory, which may be a hung
+    mount.
+    """
 
     name = "scheduled-backups"
 

@@ -1,6 +1,6 @@
-"""Saves a member's state to a file, by etcd's Maintenance.Snapshot.
+"""Downloads a store member's snapshot to a file with etcd's Maintenance.Snapshot call.
 
-Asks one member only, as etcd does: members may be at different revisions.
+Like etcd, it asks only one member, because members may be at different revisions.
 """
 
 import asyncio
@@ -21,22 +21,22 @@ _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
 )
 _OF_SOCKETS = (("grpc.ssl_target_name_override", "localhost"),)
-"""A path is no name that a certificate could have."""
+"""gRPC options for Unix sockets, whose path cannot be matched against a certificate's names."""
 
 
 class DownloadError(LauncherError):
-    """The member did not give its state; no file was left."""
+    """The snapshot could not be downloaded. No partial file was left."""
 
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """One member of a store or an etcd, and how to speak to it."""
+    """The address of one store or etcd member, and the credentials for connecting to it."""
 
     address: str
-    """`host:port` or `unix:path`, as gRPC has it."""
+    """The gRPC target: `host:port` or `unix:path`."""
     secure: bool
     authority: Path | None = None
-    """PEM; None: the authorities that gRPC trusts by itself."""
+    """The CA certificate as a PEM file, or None for gRPC's default CAs."""
     certificate: Path | None = None
     key: Path | None = None
     user: str = ""
@@ -44,14 +44,14 @@ class Endpoint:
 
 
 def save(disk: Disk, endpoint: Endpoint, path: Path, timeout: float) -> int:
-    """`download`, in an event loop of its own."""
+    """Run `download` in a new event loop."""
     return asyncio.run(download(disk, endpoint, path, timeout))
 
 
 async def download(disk: Disk, endpoint: Endpoint, path: Path, timeout: float) -> int:
-    """Write the state to `path`; return its size in bytes.
+    """Download the member's snapshot to `path` and return its size in bytes.
 
-    `timeout` is in seconds, for reaching the member and for each piece. Raises DownloadError and
+    `timeout` is in seconds and applies to connecting and to each chunk. Raises DownloadError and
     OfflineError.
     """
     writer = SnapshotWriter(disk, path)
@@ -93,7 +93,7 @@ def _channel(endpoint: Endpoint) -> grpc.aio.Channel:
 async def _login(
     channel: grpc.aio.Channel, endpoint: Endpoint, timeout: float
 ) -> tuple[tuple[str, str], ...]:
-    """What identifies the caller, if a user was named."""
+    """Authenticate if a user was given, and return the gRPC metadata with the token."""
     if not endpoint.user:
         return ()
     stub = auth_pb2_grpc.AuthStub(channel)

@@ -1,7 +1,7 @@
-"""One cluster over several machines (`docs/guide/machines.md`).
+"""Clusters that span several machines (`docs/guide/machines.md`).
 
-Each machine has a folder, a fork server and a `cluster.yaml` of its own, which lists only its own
-replica and node. What the machines know of each other is the `roster`.
+Each machine has its own directory, fork server and `cluster.yaml`, which lists only its own replica
+and node. The machines know about each other through the `roster`.
 
-The modules here are the command line's, and block; `agent` is the process on each machine.
+The modules here serve the command line and are blocking. The process on each machine is in `agent`.
 """

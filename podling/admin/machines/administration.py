@@ -1,4 +1,4 @@
-"""What an administrator does on a replica's machine: tokens, and removing machines."""
+"""Administrative commands on a replica's machine: managing join tokens and removing machines."""
 
 import json
 from collections.abc import Callable
@@ -21,7 +21,9 @@ TOKEN_TTL = 3600.0
 
 
 class Administration:
-    """The constructor and all methods raise LauncherError."""
+    """Manages join tokens and removes machines. The constructor and all methods raise
+    LauncherError.
+    """
 
     def __init__(self, layout: Layout, clock: WallClock, say: Callable[[str], None]) -> None:
         self._say = say
@@ -33,7 +35,9 @@ class Administration:
         self._probe = ApiProbe.of(layout)
 
     def join_command(self, uses: int, ttl: float = TOKEN_TTL, *, nodes_only: bool = False) -> str:
-        """With a new token, which admits `uses` machines for `ttl` seconds."""
+        """Create a token that admits `uses` machines for `ttl` seconds, and return the join
+        command.
+        """
         for grant in self.tokens():
             if grant.expiration + TOKEN_TTL < self._clock():
                 self.revoke(grant.id)
@@ -54,7 +58,9 @@ class Administration:
         self._api("DELETE", f"{SECRETS}/{tokens.PREFIX}{token_id}")
 
     def remove(self, name: str) -> Machine:
-        """By the agent of a replica that stays: one that leaves cannot finish the job."""
+        """Remove a machine through the agent of a remaining replica. A leaving one could not finish
+        the job.
+        """
         current = Roster.of(json.loads(self._api("GET", roster.PATH)))
         staying = current.without(current.named(name)).replicas
         why = f"{name} has the only replica; to end the cluster, run: podling down --purge"
@@ -69,7 +75,9 @@ class Administration:
         raise MachineError(why)
 
     def forget_lost_backups(self) -> None:
-        """Note that the schedules of removed machines are not missed, and this one has none."""
+        """Record in the roster that this machine has no backup schedule, and forget removed
+        machines' ones.
+        """
         stored = json.loads(self._api("GET", roster.PATH))
         edited = Roster.of(stored).with_backups(self._me.uid, scheduled=False)
         body = json.dumps(stored | {"data": {roster.KEY: edited.encode()}})

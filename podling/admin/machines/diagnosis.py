@@ -1,4 +1,4 @@
-"""How the machines of a cluster are, and what is wrong with them, for `podling status`."""
+"""Determines the state and the problems of a cluster's machines, for `podling status`."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -25,13 +25,13 @@ STORE_PROBLEMS = {
 class MachineState:
     machine: Machine
     report: Report | None
-    """None if its agent does not answer."""
+    """The machine's report, or None if its agent does not respond."""
     ready: str = "Unknown"
     """The Ready condition of its node."""
 
 
 def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
-    """Ask every machine, all at once; this needs no quorum. Raises MachineError."""
+    """Query all machines concurrently, which needs no quorum. Raises MachineError."""
     with ThreadPoolExecutor(1) as pool:
         reports = pool.submit(machine_reports.collect, layout)
         ready = status.readiness(cluster, ApiProbe.of(layout), machine_reports.ASK_SECONDS)
@@ -44,9 +44,9 @@ def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
 def problems(
     states: list[MachineState], now: float, backup_makers: Collection[str] = (), here: str = ""
 ) -> Iterator[str]:
-    """What is wrong, each with its remedy. Pure.
+    """Yield a message for each problem, including its remedy. No I/O.
 
-    `backup_makers` is the roster's; `here` is the name of the machine that asks.
+    `backup_makers` comes from the roster, and `here` is the name of the local machine.
     """
     reports = {each.machine.name: each.report for each in states if each.report}
     served = any(report.serving for report in reports.values())
@@ -82,12 +82,16 @@ def problems(
 
 
 def cluster_version(states: list[MachineState]) -> int:
-    """It never goes back, so the highest is the present one; 0 if no store has said. Pure."""
+    """Return the highest cluster version that any store reports, since it never decreases. 0 if
+    none.
+    """
     return max((each.report.cluster_version for each in states if each.report), default=0)
 
 
 def _out_of_service(state: MachineState, report: Report) -> Iterator[str]:
-    """Of a machine whose processes all run, in a cluster that has a quorum."""
+    """Yield why a machine is not in service although its processes run and the cluster has a
+    quorum.
+    """
     name, node = state.machine.name, state.machine.node_name
     if state.machine.has_replica and (name not in report.serving or report.store in STORE_PROBLEMS):
         why = STORE_PROBLEMS.get(report.store, "its API server does not answer with a quorum")

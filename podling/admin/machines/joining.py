@@ -1,7 +1,7 @@
-"""`podling join`: check that this machine can be part of a cluster, then be admitted to it.
+"""`podling join`: checks that this machine can be part of a cluster, then has it admitted.
 
-Nothing is changed, here or there, before every check has passed. A join that was interrupted can
-be repeated with the same token.
+Nothing changes on either side until every check has passed. An interrupted join can be repeated
+with the same token.
 """
 
 import contextlib
@@ -34,12 +34,12 @@ PROBE_SECONDS = 8.0
 REQUEST_SECONDS = 30.0
 RETRY_SECONDS = 0.5
 ECHO_BYTES = 32 * 1024
-"""Several packets of any MTU."""
+"""Size of the payload that tests the path MTU. It spans several packets at any MTU."""
 
 
 @dataclass(frozen=True, slots=True)
 class JoinSpec:
-    """What the command line says."""
+    """The arguments of `podling join`."""
 
     server: str
     """Address or host name of a machine that has a replica."""
@@ -47,11 +47,13 @@ class JoinSpec:
     name: str
     role: str
     advertise: str = ""
-    """Empty: the address from which this machine reaches `server`."""
+    """This machine's advertised address. If empty, the address from which it reaches `server`."""
 
 
 class _RegistrarContext(ssl.SSLContext):
-    """Accepts only a replica's agent: a node that got a token could make itself a replica."""
+    """A TLS context that trusts only a replica's agent. A node given the token could become a
+    replica.
+    """
 
     def wrap_socket(self, sock: socket.socket, *_: Any, **__: Any) -> ssl.SSLSocket:
         return super().wrap_socket(sock, server_hostname=credentials.REGISTRAR)
@@ -60,7 +62,9 @@ class _RegistrarContext(ssl.SSLContext):
 def join(
     layout: Layout, spec: JoinSpec, clock: WallClock, deadline: Deadline, say: Callable[[str], None]
 ) -> None:
-    """Write the files with which `up` starts this machine. Raises LauncherError."""
+    """Join the cluster and write the files with which `up` starts this machine. Raises
+    LauncherError.
+    """
     _check_unused(layout, spec.token)
     server, source = _route(spec.server)
     say(f"contacting {server}")
@@ -120,7 +124,7 @@ def _check_unused(layout: Layout, token: Token) -> None:
 
 
 def _route(host: str) -> tuple[str, str]:
-    """The host's address, and ours on the way to it."""
+    """Return the IP address of `host`, and the local address that routes to it."""
     try:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.connect((host, AGENT_PORT))
@@ -132,7 +136,7 @@ def _route(host: str) -> tuple[str, str]:
 
 
 def _hello(server: str, token: Token, clock: WallClock) -> Hello:
-    """Fetch the cluster's authority, and trust it if the token pins it."""
+    """Fetch the cluster's CA certificate, and trust it only if it matches the token's pin."""
     unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
     try:
@@ -156,7 +160,7 @@ def _hello(server: str, token: Token, clock: WallClock) -> Hello:
 
 
 def _check_path(probe: ApiProbe, cluster: Cluster, other: Machine) -> None:
-    """From here to a machine of the cluster."""
+    """Check that this machine reaches the ports of `other`, and that large packets get through."""
     ports = other.ports(store=bool(cluster.stores))
     if closed := [str(port) for port in ports if not _is_open(other.address, port)]:
         raise MachineError(
@@ -192,7 +196,7 @@ def _is_open(address: str, port: int) -> bool:
 def _request(
     probe: ApiProbe, server: str, path: str, request: JoinRequest, deadline: Deadline
 ) -> Offer:
-    """Repeated while the cluster says that it is busy."""
+    """Send a join request, retrying for as long as the cluster reports that it is busy."""
     body, waiting_for = msgspec.json.encode(request), f"{server} to answer"
 
     def attempt() -> bytes | None:

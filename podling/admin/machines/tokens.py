@@ -1,8 +1,8 @@
-"""Join tokens: `ID.SECRET.PIN`. Pure.
+"""Join tokens of the form `ID.SECRET.PIN`. No I/O.
 
-ID and SECRET have the form of Kubernetes' bootstrap tokens. PIN is the start of the SHA-256 of the
-certificate authority, like kubeadm's `--discovery-token-ca-cert-hash`: a machine sends the secret
-only to the cluster that it is meant for. The cluster keeps a hash of the secret, in a Secret.
+ID and SECRET have the format of Kubernetes bootstrap tokens. PIN is a prefix of the SHA-256 of the
+CA certificate, like kubeadm's `--discovery-token-ca-cert-hash`, so a machine sends the secret only
+to the intended cluster. The cluster stores a hash of the secret in a Secret.
 """
 
 import base64
@@ -22,13 +22,13 @@ INVALID = f"the token is wrong, or was revoked; {REMEDY}"
 
 
 def pin(authority: bytes) -> str:
-    """Of the authority's certificate in PEM."""
+    """Return the token's PIN for a CA certificate in PEM."""
     return hashlib.sha256(authority).hexdigest()[:32]
 
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """What a joining machine presents."""
+    """A join token, as a joining machine presents it."""
 
     id: str
     secret: str = field(repr=False)
@@ -36,7 +36,7 @@ class Token:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Raises MachineError."""
+        """Parse `ID.SECRET.PIN`. Raises MachineError."""
         if not re.fullmatch(r"[a-z0-9]{6}\.[a-z0-9]{16}\.[a-f0-9]{32}", text):
             raise MachineError(f"--token is not a whole token (ID.SECRET.PIN); {REMEDY}")
         return cls(*text.split("."))
@@ -51,22 +51,26 @@ class Token:
 
 @dataclass(frozen=True, slots=True)
 class Grant:
-    """What the cluster keeps of a token."""
+    """The cluster's record of a join token: the hash of its secret, its limits and its uses."""
 
     id: str
     digest: str
     expiration: float
-    """Seconds since the epoch."""
+    """The time at which the token expires, in seconds since the epoch."""
     uses: int
-    """How many machines it admits."""
+    """The number of machines that the token admits."""
     nodes_only: bool = False
-    """A replica is given the cluster's keys; a node is not."""
+    """Whether the token admits only nodes. Unlike a replica, a node is not given the cluster's
+    keys.
+    """
     used_by: tuple[str, ...] = ()
-    """`name/uid` of machines: one whose join was interrupted may try again."""
+    """The `name/uid` of each machine that used the token, so that an interrupted join can be
+    retried.
+    """
 
     @classmethod
     def of(cls, secret: Any) -> Self:
-        """Raises MachineError if the Secret holds none."""
+        """Read a grant from its Secret. Raises MachineError if the Secret does not hold one."""
         try:
             data = {key: base64.b64decode(text).decode() for key, text in secret["data"].items()}
             return cls(
@@ -95,7 +99,9 @@ class Grant:
         }
 
     def used(self, token: Token, machine: Machine, now: float) -> Self:
-        """The grant after it has admitted `machine`. Raises MachineError if it does not."""
+        """Return the grant with a use by `machine` recorded. Raises MachineError if it is not
+        admitted.
+        """
         if not hmac.compare_digest(token.digest, self.digest):
             raise MachineError(INVALID)
         if now >= self.expiration:
@@ -111,6 +117,8 @@ class Grant:
         return replace(self, used_by=(*self.used_by, use))
 
     def closed_to(self, machine: Machine) -> Self:
-        """After the machine was removed: a token that it knows admits no new machine."""
+        """Return the grant after `machine` was removed: if it knew the token, no new machine can
+        use it.
+        """
         known = f"{machine.name}/{machine.uid}" in self.used_by
         return replace(self, uses=len(self.used_by)) if known else self

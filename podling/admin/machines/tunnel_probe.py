@@ -1,8 +1,8 @@
-"""Whether the UDP port of VXLAN is open, both ways, between a member and a joining machine.
+"""Checks that the VXLAN UDP port is open in both directions between a member and a joining machine.
 
-The member sends to that port, and the new machine answers to the same port of the member. The
-kernel's tunnel has it there, so the member reads a copy from a raw socket, which is behind the
-firewall like any other.
+The member sends to that port, and the new machine responds to the same port of the member. The
+kernel's tunnel occupies that port, so the member reads a copy of the response from a raw socket,
+which the firewall filters like any other.
 """
 
 import asyncio
@@ -21,7 +21,9 @@ PACKET_MAX = 128
 
 
 async def passes(own: str, joining: str) -> bool:
-    """On the member. True also if it cannot find out, without CAP_NET_RAW."""
+    """Return whether the VXLAN port is open. Runs on the member, and assumes so without
+    CAP_NET_RAW.
+    """
     try:
         copies = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
     except PermissionError:
@@ -45,7 +47,9 @@ async def passes(own: str, joining: str) -> bool:
 
 @contextlib.contextmanager
 def answering(address: str) -> Iterator[None]:
-    """On the joining machine. Raises MachineError."""
+    """Respond to probes during the `with` block. Runs on the joining machine. Raises
+    MachineError.
+    """
     with socket.socket(type=socket.SOCK_DGRAM) as listener:
         try:
             listener.bind((address, VXLAN_PORT))

@@ -1,8 +1,8 @@
-"""In which order machines are upgraded, and what each step would break. Pure.
+"""Plans the order in which machines are upgraded, and what each step would disrupt. No I/O.
 
-Replicas go first, so that no kubelet is newer than an API server (Kubernetes' version skew policy);
-of them the leader last, so that leadership moves once. The store's cluster version follows by
-itself when the last replica is new.
+Replicas go first, so that no kubelet is newer than an API server (Kubernetes' version skew policy).
+The leader is the last replica, so that leadership moves only once. The store's cluster version
+rises automatically once the last replica is upgraded.
 """
 
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from podling.cluster.roster import Machine, MachineError
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """What to upgrade to."""
+    """The release to upgrade to."""
 
     version: str
     shim_protocol: int
@@ -23,20 +23,22 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """The restart of one machine."""
+    """One step of an upgrade: the restart of one machine."""
 
     state: MachineState
     restarts_pods: bool
     effects: tuple[str, ...]
-    """What users will notice."""
+    """The effects of the restart that users will notice."""
     obstacles: tuple[str, ...]
-    """Why it should not be done now."""
+    """The reasons why this step should not be taken now."""
 
 
 def check_joining(machine: Machine, version: str, member: str, *, of_replica: bool) -> None:
-    """Raise MachineError unless `machine` may join with `version` where another runs `member`.
+    """Raise MachineError unless `machine` may join with `version` when a member has version
+    `member`.
 
-    As during an upgrade, a replica may be one minor version ahead of replicas, a node one behind.
+    As during an upgrade, a replica may be one minor version ahead of the other replicas, and a node
+    one behind.
     """
     allowed = (0, 1 if machine.has_replica else -1) if of_replica else (-1, 0, 1)
     if version_skew(member, version) not in allowed:
@@ -47,7 +49,7 @@ def check_joining(machine: Machine, version: str, member: str, *, of_replica: bo
 
 
 def plan(states: list[MachineState], release: Release) -> list[Step]:
-    """A step for each machine that is not known to run `release`."""
+    """Return an upgrade step for each machine that is not known to run `release`, in order."""
     old = [each for each in states if not each.report or each.report.version != release.version]
     old.sort(
         key=lambda s: (not s.machine.has_replica, bool(s.report and s.report.store == "leader"))

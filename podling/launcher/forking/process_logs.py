@@ -1,4 +1,4 @@
-"""Extracts from a process's log why it exited."""
+"""Extracts the reason why a process exited from its log."""
 
 import os
 from pathlib import Path

@@ -32,14 +32,16 @@ log = logging.getLogger(__name__)
 
 PROGRAMS = "podling.programs"
 COLLECT_AFTER = (50_000, 20, 50)
-"""Thresholds of the cyclic collector: our objects seldom form cycles, and its passes are pauses."""
+"""Thresholds of Python's cyclic garbage collector. Podling creates few cycles, and each pass
+pauses.
+"""
 
 
 class Program(Protocol):
     """The entry point that each program in `podling.programs` has."""
 
     def run(self, layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
-        """Run the process `name` of the cluster to its end; returns the exit code."""
+        """Run the cluster process `name` until it ends, and return its exit code."""
 
 
 class Processes:
@@ -50,17 +52,19 @@ class Processes:
         self._listener = listener
 
     def load(self, name: str) -> Program:
-        """Import what that process runs; in the fork server, all that are forked later share it.
+        """Import the program of the process `name`. Raises ClusterFileError for an unknown name.
 
-        Stores are started first, so the rest is imported while they elect their leader. Raises
-        ClusterFileError for a strange name.
+        In the fork server, all processes forked later share the import. Stores are started first,
+        so the other programs are imported while they elect a leader.
         """
         program = _program(self._cluster(), name)
         with preloading.without_system_authorities():
             return cast(Program, preloading.preload(f"{PROGRAMS}.{program}"))
 
     def prerequisites(self, name: str) -> list[str] | None:
-        """A replica is of no use without its store, nor a kubelet without its shim."""
+        """Return the processes that `name` needs: a replica's store or a node's shim. None if
+        unknown.
+        """
         names = self._cluster().process_names
         if name not in names:
             return None
@@ -70,13 +74,15 @@ class Processes:
         self.load(self._cluster().process_names[0])
 
     def ensure_credentials(self) -> list[str]:
-        """Raises CredentialsError."""
+        """Create or renew the cluster's credentials and return the messages. Raises
+        CredentialsError.
+        """
         messages: list[str] = []
         credentials.ensure(self._layout, self._cluster(), system_wall_clock, messages.append)
         return messages
 
     def run(self, name: str) -> int:
-        """Run it to its end; returns the exit code. Raises LauncherError."""
+        """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
         program = self.load(name)
         gc.set_threshold(*COLLECT_AFTER)
         os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
@@ -86,7 +92,9 @@ class Processes:
         return program.run(self._layout, cluster, name, listener.fileno() if listener else None)
 
     def ended(self, name: str) -> None:
-        """In the fork server: a shim that died must not leave its pods behind."""
+        """Kill the leftover pods of a shim that died. Called in the fork server when a process
+        ends.
+        """
         if name.endswith(SHIM_SUFFIX):
             state = self._layout.shim_state(name.removesuffix(SHIM_SUFFIX))
             try:
@@ -95,11 +103,13 @@ class Processes:
                 log.error("cannot look for leftovers of %s: %s", name, error)
 
     def keep_warm(self, address: str) -> None:
-        """In a process of its own: lend what was imported to the next cluster of this user."""
+        """Become a warm fork server, which offers the loaded imports to this user's next
+        cluster.
+        """
         warm_server.serve(address, serve)
 
     def _cluster(self) -> Cluster:
-        """Read each time: it grows."""
+        """Load the cluster file. It is read on each call because processes can be added."""
         return cluster_file.load(self._layout.cluster_file)
 
 
@@ -119,7 +129,7 @@ def _program(cluster: Cluster, name: str) -> str:
 
 
 def serve(root: Path, descriptors: Descriptors) -> int:
-    """Be the fork server of the cluster in `root`; returns the exit code."""
+    """Run as the fork server of the cluster in `root`, and return the exit code."""
     layout = Layout.at(root)
     os.chdir(layout.root)
     fork_server.redirect_output(layout, fork_server.NAME)
@@ -147,5 +157,5 @@ def serve(root: Path, descriptors: Descriptors) -> int:
 
 
 def main(root: str, *descriptors: str) -> int:
-    """`serve`, with the arguments of the command line in `__main__`."""
+    """Call `serve` with the command-line arguments from `__main__`."""
     return serve(Path(root), Descriptors(*map(int, descriptors)))

@@ -1,23 +1,25 @@
-"""Decides when a process that crashed is started again. Pure.
+"""Decides when a crashed process is restarted. No I/O.
 
-A process that exits with 0, or that SIGKILL or SIGTERM ended, was stopped on purpose (as by
-`podling chaos kill`) and stays down. Any other end is a crash.
+A process that exits with 0 or is ended by SIGKILL or SIGTERM was stopped on purpose (for example by
+`podling chaos kill`) and stays down. Any other exit is a crash.
 """
 
 from signal import SIGKILL, SIGTERM
 
 ON_PURPOSE = (0, -SIGKILL, -SIGTERM)
-"""Exit codes, as `os.waitstatus_to_exitcode` gives them."""
+"""The exit codes of an intentional stop, in the form of `os.waitstatus_to_exitcode`."""
 FIRST_DELAY, DELAY_MAX = 0.5, 30.0
-"""Seconds before a restart; doubled with each crash in a row."""
+"""The first and the maximum restart delay in seconds. It doubles with each consecutive crash."""
 HEALTHY_SECONDS = 60.0
-"""A process that ran for this long starts over with the first delay."""
+"""After a process has run for this many seconds, its restart delay is reset."""
 SETTLE_SECONDS = 1.0
 """How long a process must have run before those that depend on it are restarted."""
 
 
 class Restarts:
-    """All times are seconds of a monotonic clock."""
+    """Tracks crashed processes and their restart backoff. Times are seconds of a monotonic
+    clock.
+    """
 
     def __init__(self) -> None:
         self._started: dict[str, float] = {}
@@ -44,20 +46,22 @@ class Restarts:
             self.failed(name, now)
 
     def failed(self, name: str, now: float) -> None:
-        """The process crashed or could not be started: try again after a longer delay."""
+        """Record that a process crashed or failed to start, and schedule a retry with a longer
+        delay.
+        """
         delay = self._delays.get(name, FIRST_DELAY)
         self._delays[name] = min(2 * delay, DELAY_MAX)
         self._due[name] = now + delay
 
     def postpone(self, name: str, now: float) -> None:
-        """Something is in the way of the restart: look again soon, without more back-off."""
+        """Retry a blocked restart shortly, without increasing its backoff."""
         self._due[name] = now + SETTLE_SECONDS
 
     def cancel(self, name: str) -> None:
         self._due.pop(name, None)
 
     def is_settling(self, name: str, now: float) -> bool:
-        """Whether the process has started so recently that it may still fail at once."""
+        """Return whether the process started so recently that it may still fail during startup."""
         return name in self._started and now - self._started[name] < SETTLE_SECONDS
 
     def due(self, now: float) -> list[str]:

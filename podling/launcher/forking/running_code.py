@@ -1,7 +1,7 @@
-"""Which version of Podling each running process has loaded; an upgrade replaces only the files.
+"""Records which Podling version each running process has loaded, as an upgrade only replaces files.
 
-`run/NAME.version` holds `PID VERSION SHIM_PROTOCOL`. It is apart from the lock file, because
-earlier releases cannot read a lock file that has further keys.
+`run/NAME.version` holds `PID VERSION SHIM_PROTOCOL`. It is separate from the lock file because
+earlier releases cannot read a lock file with additional keys.
 """
 
 import contextlib
@@ -15,12 +15,12 @@ from podling.launcher.forking import process_lock
 from podling.node.runtime.shim import protocol
 
 RECORD_BYTES = 128
-"""The file is overwritten in place, which works on a full disk too."""
+"""The fixed size of a version file, so that it can be overwritten in place even on a full disk."""
 
 
 @dataclass(frozen=True, slots=True)
 class Code:
-    """A version of Podling, and the protocol in which its kubelets and shims talk."""
+    """A Podling version and the version of the protocol between its kubelets and shims."""
 
     version: str
     shim_protocol: int
@@ -30,16 +30,16 @@ class Code:
 
 
 UNRECORDED = Code("0.1.0", 7)
-"""The code of a process without such a file: the releases before 0.2 wrote none."""
+"""The version assumed for a process without a version file. Releases before 0.2 wrote none."""
 
 
 def installed() -> Code:
-    """The code of this process."""
+    """Return the Podling version and shim protocol version of this process."""
     return Code(podling.__version__, protocol.VERSION)
 
 
 def record(layout: Layout, name: str, pid: int) -> None:
-    """Note that the process `name` runs the same code as this one."""
+    """Write the version file of the process `name`, which runs the same code as this one."""
     code = installed()
     text = f"{pid} {code.version} {code.shim_protocol}".ljust(RECORD_BYTES)
     with contextlib.suppress(OSError):  # At worst it counts as old, and `up` restarts it.
@@ -49,7 +49,7 @@ def record(layout: Layout, name: str, pid: int) -> None:
 
 
 def of(layout: Layout, name: str) -> Code | None:
-    """What the process `name` runs; None if it does not run."""
+    """Return the version that the process `name` runs, or None if it is not running."""
     holder = process_lock.holder(layout.lock(name))
     if holder is None:
         return None

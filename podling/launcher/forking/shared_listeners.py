@@ -1,8 +1,9 @@
-"""Service listeners that the proxies of all nodes on this machine share, lent by the fork server.
+"""Service listeners that the fork server shares among the proxies of all nodes on this machine.
 
-A cluster IP is an address of this machine, so its port can be bound only once. All proxies accept
-from that one socket; killing or pausing one of them costs a new connection nothing. For UDP each
-has a socket of its own (SO_REUSEPORT), as the datagrams of a flow must all reach the same proxy.
+A cluster IP is an address of this machine, so each of its ports can be bound only once. All proxies
+accept from that one socket, so killing or pausing one of them does not affect new connections. For
+UDP each proxy has its own socket (SO_REUSEPORT), because all datagrams of a flow must reach the
+same proxy.
 """
 
 import asyncio
@@ -21,11 +22,13 @@ from podling.proxy.services.routing_table import Frontend
 
 ANSWER_MAX = 4096
 TIMEOUT = 60.0
-"""Seconds, for a busy machine."""
+"""Timeout of a request to the fork server in seconds, long enough for a busy machine."""
 
 
 class SharedListeners:
-    """`ProxySockets`: asks the fork server at `path` (its protocol: `fork_server`)."""
+    """Implements `ProxySockets` by asking the fork server at `path`. See `fork_server` for the
+    protocol.
+    """
 
     def __init__(self, path: Path, sources: SourceSockets) -> None:
         self._path = path
@@ -37,7 +40,9 @@ class SharedListeners:
         return self._sources(kind, client, endpoint)
 
     async def listen(self, frontend: Frontend) -> socket.socket:
-        """Raises OSError, with the errno that binding gave."""
+        """Return the listening socket for `frontend`. Raises OSError with the errno of the failed
+        bind.
+        """
         if frontend.protocol == "UDP":
             return addresses.listen(*frontend, shared=True)
         try:
@@ -72,7 +77,11 @@ class SharedListeners:
 
 
 def _shared_memory(path: Path, size: int) -> memoryview:
-    """Private memory if the disk is full: writing to a mapped hole would be SIGBUS then."""
+    """Map `path` as shared memory.
+
+    Falls back to private memory if the disk is full, because writing to a mapped hole would raise
+    SIGBUS.
+    """
     try:
         with path.open("a+b") as file:
             os.posix_fallocate(file.fileno(), 0, size)

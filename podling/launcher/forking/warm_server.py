@@ -1,14 +1,14 @@
-"""A fork server in waiting: it has imported everything, and becomes the next cluster's at once.
+"""The warm fork server: it has imported everything and instantly forks the next cluster's server.
 
-A cluster that is up leaves one behind. `podling up` finds it at an address in Linux's abstract
-namespace, which has no file that could be left over, and sends it a folder, an environment and
-descriptors; a process forked from it is the fork server of that folder.
+A running cluster leaves one behind. `podling up` finds it at an address in Linux's abstract socket
+namespace, which leaves no stale file, and sends it a directory, an environment and file
+descriptors. A process forked from it becomes the fork server of that directory.
 
-It serves only clients that could have started it: the address distinguishes users, privileges,
-limits, namespaces and installations, and each side checks the other's user and namespaces. So a
-pod, which does not see the cluster's folder, can neither have a process outside nor pass for the
-server. It ends when it has not been needed for a while, and when the code that it imported has
-changed since.
+It only serves clients that could have started it themselves. The address depends on the user,
+privileges, limits, namespaces and installation, and each side checks the other's user and
+namespaces. A pod, which cannot see the cluster's directory, can therefore neither start a process
+outside its sandbox nor impersonate the server. The server exits when it has been idle for a while,
+or when the code that it imported has changed.
 """
 
 import contextlib
@@ -34,28 +34,34 @@ log = logging.getLogger(__name__)
 
 IDLE_SECONDS = 300.0
 ANSWER_SECONDS = 5.0
-"""A fork takes milliseconds; after this time another fork server is started instead."""
+"""Seconds to wait for the warm server before starting a new fork server. A fork takes
+milliseconds.
+"""
 REQUEST_MAX = 4 * 1024 * 1024
-"""Bytes: the environment of a process may have that many."""
+"""Maximum request size in bytes. A process's environment can be this large."""
 NAMESPACES = ("mnt", "pid", "user")
 LENGTH_BYTES = 4
-"""The request's length goes before it, with the descriptors."""
+"""Size of the length prefix of a request, which is sent together with the file descriptors."""
 GO = b"!"
-"""Answers the answer: the fork server is waited for."""
+"""The client's confirmation, after the server's response, that it still waits for this fork
+server.
+"""
 STATUS = ("Umask", "Uid", "Gid", "Groups", "Cap", "NoNewPrivs", "Seccomp", "Cpus_allowed")
-"""Beginnings of the lines in /proc/self/status that show what a child inherits."""
+"""Prefixes of the lines in /proc/self/status that describe what a child process inherits."""
 READ_AT_START = ("GRPC_", "LANG", "LC_", "LD_", "MALLOC_", "OPENSSL_", "PYTHON", "SSL_", "TZ")
-"""Variables that libraries read when they are loaded: a process cannot change them later."""
+"""Prefixes of environment variables that libraries read at load time, so later changes are
+ignored.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Descriptors:
-    """What a fork server inherits, by number."""
+    """The numbers of the file descriptors that a fork server inherits."""
 
     listener: int
     """The shared API listener."""
     lock: int
-    """Of the fork server itself, taken already."""
+    """The fork server's own lock file, already locked."""
     tether: int | None = None
     """The read end of a pipe; see `ForkServer.serve`."""
 
@@ -68,7 +74,9 @@ Serve = Callable[[Path, Descriptors], int]
 
 
 def address() -> str:
-    """Where a warm server for processes like this one is to be found; "" where none can be."""
+    """Return the socket address of the warm server for processes like this one, or "" if
+    unsupported.
+    """
     try:
         status = Path("/proc/self/status").read_text().splitlines()
         own = Path("/proc/self")
@@ -88,9 +96,9 @@ def address() -> str:
 
 
 def request_fork(address: str, root: Path, descriptors: Descriptors) -> int | None:
-    """Have a fork server for `root`; returns its pid, or None if no warm server can help.
+    """Ask the warm server to fork a fork server for `root`. Return its PID, or None if that fails.
 
-    The server has duplicates of the descriptors; the caller closes its own.
+    The new server gets duplicates of the descriptors, and the caller closes its own.
     """
     request = json.dumps({"root": str(root), "environment": dict(os.environ)}).encode()
     try:
@@ -113,7 +121,7 @@ def request_fork(address: str, root: Path, descriptors: Descriptors) -> int | No
 
 
 def serve(address: str, serve_cluster: Serve, idle: float = IDLE_SECONDS) -> None:
-    """Wait at `address` to be needed; returns when it has not been for `idle` seconds."""
+    """Serve fork requests at `address`, and return after `idle` seconds without one."""
     files = _imported_files()  # once: what the standard library imports on first use is no change
     code = _stamps(files)
     os.chdir("/")
@@ -160,7 +168,7 @@ def _serve_one(server: socket.socket, connection: socket.socket, serve_cluster: 
 
 
 def _receive(connection: socket.socket, length: int) -> bytes:
-    """Raises ValueError if it is too long or does not come."""
+    """Read a request of `length` bytes. Raises ValueError if it is too long or incomplete."""
     data = bytearray()
     while length <= REQUEST_MAX and len(data) < length:
         piece = connection.recv(length - len(data))
@@ -179,7 +187,7 @@ def _become(
     serve_cluster: Serve,
     descriptors: Descriptors,
 ) -> None:
-    """In the child: be the fork server of `root`, and never return."""
+    """Run as the fork server of `root` in the forked child. Never returns."""
     code = 1
     try:
         os.setsid()
@@ -198,7 +206,7 @@ def _become(
 
 
 def _is_our_like(connection: socket.socket) -> bool:
-    """Whether this user's process outside of any pod is at the other end (unix(7), SO_PEERCRED)."""
+    """Return whether the peer is a process of this user outside any pod (unix(7), SO_PEERCRED)."""
     credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
     pid, user, _ = struct.unpack("3i", credentials)
     try:
@@ -212,7 +220,7 @@ def _is_our_like(connection: socket.socket) -> bool:
 
 
 def _imported_files() -> set[str]:
-    """The files of all modules, and the package's data."""
+    """Return the files of all imported modules and the package's data files."""
     files = {getattr(module, "__file__", None) for module in tuple(sys.modules.values())}
     package = Path(podling.__file__).parent
     files.update(map(str, package.glob("*/data/*")))
@@ -220,7 +228,7 @@ def _imported_files() -> set[str]:
 
 
 def _stamps(files: set[str]) -> frozenset[tuple[str, int, int]]:
-    """Changes when one of the files does."""
+    """Return a fingerprint of `files` that changes when any of them is modified or replaced."""
     found = set()
     for file in files:
         with contextlib.suppress(OSError):

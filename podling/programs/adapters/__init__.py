@@ -1,1 +1,1 @@
-"""Adapters that implement the interface of one component by means of another."""
+"""Adapters that implement one component's interface on top of another component."""

@@ -1,4 +1,4 @@
-"""What a replica tells of itself and of the cluster, in the words of each that asks."""
+"""Converts a replica's status into the formats of /debug/state and of the cluster gRPC API."""
 
 import dataclasses
 from collections.abc import Mapping, Sequence
@@ -10,7 +10,7 @@ from podling.controlplane.store.store import StoreStatus
 
 
 def state(status: StoreStatus) -> Mapping[str, object]:
-    """For /debug/state, as JSON allows it."""
+    """Return the store's status as JSON-compatible data for /debug/state."""
     replica = dataclasses.asdict(status.replica)
     replica["peers"] = {f"{member:x}": peer for member, peer in replica["peers"].items()}
     replica["connected"] = [f"{member:x}" for member in sorted(replica["connected"])]
@@ -23,7 +23,9 @@ def state(status: StoreStatus) -> Mapping[str, object]:
 
 
 def cluster_report(entries: Sequence[ReplicaEntry], status: ReplicaStatus) -> ClusterReport:
-    """For `podling.cluster.v1`: of the others it is known only who leads."""
+    """Return the report for `podling.cluster.v1`. Of other replicas it only knows which one
+    leads.
+    """
     leaders = [r.name for r in entries if r.member_id == status.leader_id]
     replicas = []
     for entry in entries:

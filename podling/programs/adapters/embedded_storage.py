@@ -1,7 +1,7 @@
-"""The API server's storage over the store in the same process, called directly.
+"""The API server's storage on top of a store in the same process, called directly.
 
-No gRPC and no copying: the store's records have the very fields of the storage interface, in the
-same order (a test holds the two together), so they are handed on as they are.
+There is no gRPC and no copying. The store's records have the same fields in the same order as those
+of the storage interface (a test checks this), so they are passed on unchanged.
 """
 
 from collections.abc import AsyncIterator, Sequence
@@ -128,7 +128,7 @@ class EmbeddedStorage:
 class EmbeddedWatch:
     """Implements `podling.controlplane.apiserver.storage.interface.Watch`.
 
-    A reader that is too slow costs no memory; it ends with `Compacted` if history goes away
+    A slow reader uses no extra memory. Its watch ends with `Compacted` if the history is compacted
     before it was read.
     """
 
@@ -165,12 +165,14 @@ class EmbeddedWatch:
 
 
 def _shared(kvs: Sequence[Record]) -> Sequence[KeyValue]:
-    """The same records, by the name that they have on the other side of the interface."""
+    """Cast the store's records to the storage interface's identical `KeyValue` type."""
     return cast(Sequence[KeyValue], kvs)
 
 
 def _compare(key: bytes, mod_revision: int) -> rq.Compare:
-    """Whether the key is at that revision; 0: it does not exist."""
+    """Return a comparison that the key's mod revision is `mod_revision`. 0 means that it is
+    absent.
+    """
     return rq.Compare(key, rq.CompareTarget.MOD, rq.CompareResult.EQUAL, mod_revision)
 
 
@@ -195,7 +197,7 @@ def _of_read(error: errors.StoreError) -> storage.StorageError:
 
 
 def _of_write(error: errors.StoreError) -> storage.StorageError:
-    """As of a read, except that a write without an answer may have happened."""
+    """Convert the store error of a write. Unlike for a read, a timeout means an unknown outcome."""
     if isinstance(error, errors.Timeout):
         return storage.OutcomeUnknown(str(error))
     return _of_read(error)

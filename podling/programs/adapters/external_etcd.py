@@ -1,4 +1,4 @@
-"""The etcd of `podling up --etcd-servers`, as the storage of one cluster only."""
+"""The external etcd of `podling up --etcd-servers`, reserved as the storage of a single cluster."""
 
 import hashlib
 
@@ -9,11 +9,15 @@ from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.storage.interface import StorageError
 
 OWNER = b"/podling/authority"
-"""Holds the SHA-256 of the cluster's certificate authority."""
+"""The etcd key that holds the SHA-256 of the owning cluster's CA certificate."""
 
 
 class ExternalEtcd(EtcdStorage):
-    """A replica with other keys would win leases there, and sign what no other accepts."""
+    """An `EtcdStorage` that refuses an etcd that belongs to a cluster with a different CA.
+
+    A replica with other keys would win leader elections there and sign things that no other replica
+    accepts.
+    """
 
     def __init__(self, layout: Layout, urls: str) -> None:
         addresses = [url.address for url in etcd_urls.parse("etcd_servers", urls)]
@@ -23,7 +27,9 @@ class ExternalEtcd(EtcdStorage):
         self._owner = hashlib.sha256(layout.certificate("ca").read_bytes()).hexdigest().encode()
 
     async def start(self) -> None:
-        """Raises OSError if it does not answer, or is another cluster's."""
+        """Connect and claim the etcd. Raises OSError if it does not respond or belongs to another
+        cluster.
+        """
         await super().start()
         try:
             await self.put(OWNER, self._owner, expected_revision=0)

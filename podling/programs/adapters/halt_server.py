@@ -1,9 +1,9 @@
 """The socket on which `podling down` asks a node's agent to stop its pods.
 
-The client sends one line of JSON, `{"version": 1, "grace": SECONDS or null}`. The agent answers
-with a line `{"pods": {"NAMESPACE/NAME": GRACE_SECONDS}}` whenever the set of pods that still run
-changes, and at least once a second, until the set is empty. The node starts no container while the
-connection is open, so an interrupted `down` leaves a node that works.
+The client sends one line of JSON, `{"version": 1, "grace": SECONDS or null}`. The agent responds
+with a line `{"pods": {"NAMESPACE/NAME": GRACE_SECONDS}}` whenever the set of running pods changes,
+and at least once a second, until the set is empty. The node starts no containers only while the
+connection is open, so an interrupted `down` leaves a working node.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ POLL_SECONDS, HEARTBEAT_SECONDS = 0.05, 1.0
 
 
 class HaltServer:
-    """A component. It is started after the kubelet."""
+    """The component that serves requests to stop the node's pods. It starts after the kubelet."""
 
     name = "halt-server"
 

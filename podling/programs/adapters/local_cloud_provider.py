@@ -1,7 +1,7 @@
-"""The cloud provider of a cluster on one machine: a new node is two more processes.
+"""The cloud provider of a single-machine cluster, where a new node is just two more processes.
 
-Implements `cloud_provider.CloudProvider`. `cluster.yaml` says which nodes there are, so that
-`podling up` and `status` know those that were added.
+Implements `cloud_provider.CloudProvider`. The nodes are recorded in `cluster.yaml`, so that
+`podling up` and `status` know about the added ones.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ STOP_SECONDS = 30.0
 
 
 class ThisMachine:
-    """Its calls block, so they run in a thread."""
+    """A `CloudProvider` that runs nodes on this machine. Its blocking work runs in a thread."""
 
     name = "podling"
 
@@ -34,16 +34,16 @@ class ThisMachine:
         self._clock = clock
 
     async def instances(self) -> dict[str, bool]:
-        """The nodes there are, and whether each was added by the autoscaler."""
+        """Return the names of all nodes, each with whether the autoscaler added it."""
         cluster = cluster_file.load(self._layout.cluster_file)
         return {node.name: node.autoscaled for node in cluster.nodes}
 
     async def create_instance(self) -> str:
-        """Start another node; returns its name. Raises LauncherError."""
+        """Start another node and return its name. Raises LauncherError."""
         return await asyncio.to_thread(self._create)
 
     async def delete_instance(self, name: str) -> None:
-        """Stop a node and forget it. Raises LauncherError."""
+        """Stop a node and remove it from `cluster.yaml`. Raises LauncherError."""
         await asyncio.to_thread(self._delete, name)
 
     def _create(self) -> str:

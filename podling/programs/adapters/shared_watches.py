@@ -1,8 +1,8 @@
-"""A client whose lists and watches share one connection, however many there are.
+"""An API client whose lists and watches all share one connection.
 
-Over HTTP/1.1 each watch has a connection to itself. A node may see its ConfigMaps and Secrets only
-one by one, by name, so it would need one for each. Upstream's has HTTP/2 for that; here it is gRPC:
-every watch is a call of its own, authorised like any other request.
+Over HTTP/1.1 each watch needs its own connection. A node may only watch its ConfigMaps and Secrets
+individually by name, so it would need one connection for each. Upstream solves this with HTTP/2 and
+Podling with gRPC: each watch is a separate call, authorized like any other request.
 """
 
 import asyncio
@@ -28,11 +28,11 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.errors import ApiError
 
 STATUS_METADATA = "podling-status-bin"
-"""Has the Kubernetes Status of a call that failed (`cluster.proto`)."""
+"""The gRPC metadata key that carries the Kubernetes Status of a failed call (`cluster.proto`)."""
 LIST_SECONDS = 30.0
-"""For each page."""
+"""The timeout for each page of a list, in seconds."""
 OPEN_SECONDS = 5.0
-"""After which a server that does not take a watch is not waited for."""
+"""Seconds to wait for a server to accept a watch."""
 CHANNEL_OPTIONS = (
     # Of the names that every replica's certificate has.
     ("grpc.ssl_target_name_override", credentials.API_HOST_NAMES[-1]),
@@ -51,7 +51,9 @@ CHANNEL_OPTIONS = (
 def replicas_channel(
     layout: Layout, cluster: Cluster, identity: str, first: int = 0
 ) -> grpc.aio.Channel:
-    """To the first replica that answers, beginning as `tls.replicas_transport` does."""
+    """Return a gRPC channel to the first responding replica, in the order of
+    `tls.replicas_transport`.
+    """
     servers = api_servers(layout, cluster, first)
     target = "ipv4:" + ",".join(f"{each.address}:{each.grpc_port}" for each in servers)
     files = layout.certificate("ca"), layout.key(identity), layout.certificate(identity)
@@ -60,7 +62,9 @@ def replicas_channel(
 
 
 class SharedWatches(Client):
-    """As `Client`, but lists and watches go through `channel`; all else through `transport`."""
+    """A `Client` that sends lists and watches through `channel` and all else through
+    `transport`.
+    """
 
     def __init__(
         self,
@@ -70,7 +74,7 @@ class SharedWatches(Client):
         user_agent: str,
         request_timeout: float,
     ) -> None:
-        """As for `Client`; `channel` is its owner's to close."""
+        """The arguments are those of `Client`, plus `channel`, which the caller must close."""
         super().__init__(transport, user_agent=user_agent, request_timeout=request_timeout)
         self._objects = ObjectsStub(channel)
 

@@ -131,7 +131,7 @@ def _check_real_time(history: Sequence[Operation]) -> tuple[list[int], Verdict |
             reason = f"the write that made revision {revision} began when {floor} was known"
         elif revision < floor:
             reason = (
-                f"a stale answer: it is of revision {revision}, and began when {floor} was known"
+                f"stale response at revision {revision}: the request began after {floor} was known"
             )
         else:
             continue
@@ -310,7 +310,7 @@ class _Replay:
         for kv, observer in self._seen.get(revision, {}).items():
             if evaluation.changes.get(kv.key) != kv:
                 who = observer.client if observer is not None else "a watch"
-                reason = f"{who} saw of revision {revision} {kv}, which this write did not make"
+                reason = f"{who} saw {kv} at revision {revision}, which this write did not produce"
                 observers = () if observer is None else (observer,)
                 return Verdict(False, reason, (write, *observers))
         self._timeline.extend(evaluation.changes)

@@ -97,7 +97,7 @@ class Evaluation:
         if isinstance(request, LeaseRevokeRequest):
             self._delete([kv for kv in self._living(b"\0", NO_END) if kv.lease == request.id])
             return LeaseRevokeResponse(self.revision)
-        raise TypeError(f"no request that the model knows: {request}")
+        raise TypeError(f"the model does not support this request: {request}")
 
     def _living(self, key: bytes, range_end: bytes, revision: int = 0) -> list[KeyValue]:
         if revision > self._records.revision:

@@ -20,11 +20,12 @@ class AlarmInvariants:
             self._change(request)
         elif self._raised and _adds(request) and not command.refused:
             self._trace.fail(
-                "nothing is added without space", f"{request} was carried out in spite of an alarm"
+                "no data is added under NOSPACE", f"{request} was applied despite an alarm"
             )
         elif isinstance(result, NoSpace) and not (self._raised and _adds(request)):
             self._trace.fail(
-                "only what adds wants space", f"{request} was refused, alarms: {self._raised}"
+                "NOSPACE only rejects writes that add data",
+                f"{request} was refused, alarms: {self._raised}",
             )
 
     def _change(self, request: rq.AlarmRequest) -> None:
@@ -35,7 +36,9 @@ class AlarmInvariants:
             return
         self._raised.add(alarm)
         if alarm.type is AlarmType.CORRUPT:
-            self._trace.fail("members are equal", f"member {alarm.member_id} says that it differs")
+            self._trace.fail(
+                "members are equal", f"member {alarm.member_id} was reported as corrupt"
+            )
 
 
 def _adds(request: object) -> bool:

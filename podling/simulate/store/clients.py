@@ -173,14 +173,14 @@ class Clients:
         """
         if response.revision > self._history.revision:
             self._trace.fail(
-                "acknowledged writes are there",
+                "acknowledged writes are committed",
                 f"{request} was answered {response}, but nothing was committed at that revision",
             )
         if isinstance(request, rq.PutRequest):
             found = self._history.events.get(response.revision, ())
             if (request.key, request.value) not in [(e.kv.key, e.kv.value) for e in found]:
                 self._trace.fail(
-                    "acknowledged writes are there",
+                    "acknowledged writes are committed",
                     f"{request} was acknowledged at revision {response.revision}, which is {found}",
                 )
         elif isinstance(request, rq.RangeRequest) and not request.range_end:

@@ -113,7 +113,7 @@ class CommittedHistory:
             self._first(member, index, now, result, machine)
         elif known[:-1] != now[:-1] or previous not in (0, known.previous):
             self._trace.fail(
-                "applied equal everywhere",
+                "all members apply the same",
                 f"at entry {index} member {member} has {_text(now)}, others had {_text(known)}",
             )
         if index % DIGEST_EVERY == 0:
@@ -141,7 +141,7 @@ class CommittedHistory:
         self._at[member] = max(at, self._at.get(member, 0))
         if self._digests.get(at, found) != found:
             self._trace.fail(
-                "applied equal everywhere",
+                "all members apply the same",
                 f"member {member} restored a snapshot of entry {at} with another state: "
                 f"{found}, not {self._digests[at]}",
             )
@@ -162,7 +162,7 @@ class CommittedHistory:
         known = self._digests.setdefault(index, found)
         if known != found:
             self._trace.fail(
-                "applied equal everywhere",
+                "all members apply the same",
                 f"after entry {index} the state of member {member} is {found}, not {known}",
             )
 

@@ -104,7 +104,7 @@ class LeaseInvariants:
     def _check_age(self, number: int, ttl: int, lived: float) -> None:
         if lived < ttl / self._fastest - SLACK:
             self._trace.fail(
-                "leases live as long as was said",
+                "leases live for their TTL",
                 f"lease {number:x} of {ttl} s was revoked {lived:.3f} s after it was granted or "
                 "renewed",
             )

@@ -231,7 +231,7 @@ class Member:
         self._dependencies.trace.note("up", self.name)
         if self.server.store.revision < self._started_at:
             self._dependencies.trace.fail(
-                "who begins to serve knows the present",
+                "a starting member serves no stale data",
                 f"{self.name} serves revision {self.server.store.revision}, and was started when "
                 f"{self._started_at} was committed",
             )
@@ -262,7 +262,7 @@ class Member:
         self.removed = self.removed or isinstance(error, MemberRemoved)
         if not self._may_end_by(error):
             self._dependencies.trace.fail(
-                "members do not end by themselves", f"{self.name}: {text}"
+                "members do not exit unexpectedly", f"{self.name}: {text}"
             )
         # At the next turn, so that the caller may return.
         loop.call_soon(self.end)

@@ -194,7 +194,7 @@ class MemoryNetwork:
         """Deliver a query and its response; either may be lost."""
         caller, callee = way
         if not self.admits(caller, callee):
-            answer.set_exception(QueryFailed("there is no way to it"))
+            answer.set_exception(QueryFailed("there is no link to that member"))
             return
         loop, receiver = answer.get_loop(), self._members[callee]
 
@@ -209,7 +209,7 @@ class MemoryNetwork:
         size = await file.size()
         way = (message.sender, message.to)
         if not self.admits(*way):
-            raise SnapshotRefused("there is no way to the member")
+            raise SnapshotRefused("there is no link to that member")
         receiver = self._members[message.to]
         stream = SnapshotStream(message, size, receiver.loop)
         self._streams[stream] = way

@@ -39,7 +39,7 @@ class PermissionInvariants:
             if not allowed and not command.refused:
                 self._fail("permissions are enforced", who, request, [now])
             if allowed and isinstance(command.result, PermissionDenied):
-                self._fail("who may do it is not refused", who, request, [now])
+                self._fail("permitted requests are not denied", who, request, [now])
         if is_change and not command.refused:
             self._trace.note("users", str(request))
             self._states.append(now.changed(request))
@@ -59,7 +59,7 @@ class PermissionInvariants:
         if needs is None or may_be_stale(request):
             return
         if all(state.allows(who, needs) for state in states):
-            self._fail("who may do it is not refused", who, request, states)
+            self._fail("permitted requests are not denied", who, request, states)
 
     def logged_in(self, user: str, hashed: bytes, since: int) -> frozenset[int]:
         """Check a successful login, and return the password generations that its token may belong
@@ -72,8 +72,8 @@ class PermissionInvariants:
         }
         if not fitting:
             self._trace.fail(
-                "who logs in knows the password",
-                f"{user} logged in by {hashed!r}, which was not it",
+                "logins need the right password",
+                f"{user} logged in with the wrong password {hashed!r}",
             )
         return frozenset(fitting)
 

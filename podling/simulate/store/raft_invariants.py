@@ -57,7 +57,7 @@ class RaftInvariants:
         index, term = self._stable.get(member, (0, 0))
         if index > raft.log.snapshot.index and raft.log.term(index) != term:
             self._trace.fail(
-                "what is on disk stays there",
+                "durable entries survive a restart",
                 f"{member} had {term}/{index} on its disk, and starts with "
                 f"{raft.log.last_term}/{raft.log.last_index}",
             )
@@ -96,7 +96,8 @@ class RaftInvariants:
             if known[:2] != now[:2] or (None not in (known[2], now[2]) and known[2] != now[2]):
                 self._trace.fail(
                     "log matching",
-                    f"entry {entry.term}/{entry.index} of {member} is not what it is elsewhere",
+                    f"entry {entry.term}/{entry.index} of {member} differs from other members' "
+                    "entry",
                 )
 
     def _check_committed(self, member: int, raft: Raft, before: int) -> None:

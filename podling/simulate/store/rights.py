@@ -98,7 +98,7 @@ class Rights:
                 kept = {at: kind for at, kind in self.permissions[role].items() if at != (key, end)}
                 return self.with_permissions(role, kept)
             case _:
-                raise TypeError(f"no change of users: {request}")
+                raise TypeError(f"not an auth change: {request}")
 
     def with_password(self, user: str, hashed: bytes) -> "Rights":
         before = self.passwords.get(user, Password(b"", 0))

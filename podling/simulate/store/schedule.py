@@ -46,7 +46,7 @@ class Settings:
     corrupt_check_interval: float = 0.0
     """The interval at which members compare their key hashes. 0 disables the check."""
     drift: tuple[float, ...] = ()
-    """How fast the clock of each member runs, as a multiple of true time; 1 by default."""
+    """The clock rate of each member, as a multiple of true time. The default is 1."""
 
 
 @dataclass(frozen=True, slots=True)

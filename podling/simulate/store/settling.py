@@ -53,7 +53,7 @@ async def _write_at(world: World, member: Member) -> None:
         if await world.clients.do("final", member, request) is not None:
             return
         await asyncio.sleep(RETRY)
-    world.trace.fail("all is well without faults", f"{member.name} takes no writes")
+    world.trace.fail("the store recovers without faults", f"{member.name} does not accept writes")
 
 
 def _all_started(world: World) -> bool:
@@ -88,5 +88,7 @@ async def _until(world: World, condition: Callable[[World], bool], what: str) ->
     deadline = world.time.now + SETTLING
     while not condition(world):
         if world.time.now > deadline:
-            world.trace.fail("all is well without faults", f"not in {SETTLING} s: {what}")
+            world.trace.fail(
+                "the store recovers without faults", f"not true within {SETTLING} s: {what}"
+            )
         await asyncio.sleep(RETRY)

@@ -85,7 +85,7 @@ class SnapshotStream:
 
     def break_off(self) -> None:
         """Abort the transfer because the link or one of the two members is down."""
-        self._settle("the way to the member is gone")
+        self._settle("the link to the member is down")
         if self._receiving is not None:
             self._loop.call_soon(self._receiving.cancel)
 

@@ -139,4 +139,4 @@ class World:
         self.trace.fail("clients live", f"{name}: {error!r}")
 
     def _error(self, process: str, error: BaseException | None, text: str) -> None:
-        self.trace.fail("nothing is raised unseen", f"{process}: {text}: {error!r}")
+        self.trace.fail("no exception goes unhandled", f"{process}: {text}: {error!r}")

@@ -119,7 +119,7 @@ def test_something_can_happen_after_a_number_of_callbacks(time: VirtualTime) -> 
     loop.after(3, loop.kill)
     for number in range(10):
         loop.call_soon(ran.append, number)
-    with pytest.raises(Stuck, match="nothing is left"):
+    with pytest.raises(Stuck, match="no callbacks or timers are left"):
         run(time, lambda: False)
 
     assert ran == [0, 1, 2]

@@ -1,6 +1,6 @@
-"""The API server's storage in another process of this machine: the store's own.
+"""The API server's storage in another process on this machine, reached over a Unix socket.
 
-Raft, the log and the keys have a process that nothing but the store uses, so that heartbeats, votes
-and commits go on while the API server is busy. Only what crosses the Unix socket between the two
-lives here: messages, the store's end, the API server's end.
+Raft, the log and the keys run in a dedicated store process, so that heartbeats, votes and commits
+continue while the API server is busy. This package only holds the socket protocol: its messages,
+the store's server and the API server's client.
 """

@@ -1,7 +1,7 @@
-"""Sends the frames of one pass of the event loop together.
+"""Batches the frames written during one iteration of the event loop into one write.
 
 Each write is a system call that wakes the other process. Puts that arrive together also share one
-round of Raft and one fsync.
+Raft round and one fsync.
 """
 
 import asyncio
@@ -11,10 +11,12 @@ from podling.programs.adapters.storage_socket.messages import Kind
 
 
 class FrameWriter:
-    """Keeps the order of frames; those for a transport that is closing are dropped."""
+    """Writes frames in order and in batches. Frames for a closing transport are dropped."""
 
     def __init__(self, transport: asyncio.WriteTransport, batch_max: int | None = None) -> None:
-        """`batch_max` frames are sent without waiting for the end of the pass."""
+        """Once `batch_max` frames are queued, they are sent without waiting for the iteration to
+        end.
+        """
         self._batch_max = batch_max
         self._transport = transport
         self._frames: list[bytes] = []

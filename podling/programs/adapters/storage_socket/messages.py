@@ -1,12 +1,13 @@
-"""What the two ends of the socket say to each other. Pure.
+"""The protocol between the API server and the store on the storage socket. No I/O.
 
     frame     length: u32 | call: u32 | kind: u8 | payload: MessagePack
 
-The client numbers its calls, and the answers carry the same numbers. `length` is that of the
-payload. A call is answered by any number of PARTs and one RESULT or ERROR. A watch has a connection
-of its own, so that a slow reader holds up nothing else; it gets PARTs until that is closed.
+The client numbers its calls, and the responses carry the same numbers. `length` is the length of
+the payload. The response to a call is any number of PARTs and one RESULT or ERROR. Each watch has
+its own connection, so that a slow reader blocks nothing else, and receives PARTs until that
+connection closes.
 
-The first call is HELLO with the client's `VERSION`. The store refuses any other than its own.
+The first call is HELLO with the client's `VERSION`. The store rejects any version but its own.
 
     client  7 LIST   [b"/registry/pods/", b"/registry/pods0", 0, 0]
     store   7 PART   [keys and values, ...]
@@ -35,15 +36,17 @@ from podling.controlplane.apiserver.storage.interface import (
 from podling.controlplane.store.store import StoreStatus
 
 VERSION = 1
-"""Raised with every change that the other side would misread."""
+"""The protocol version. Increase it with every change that the other side would misread."""
 HEADER = struct.Struct("<IIB")
 PART_BYTES = 512 * 1024
-"""About as many bytes of keys and values are encoded, sent and decoded between two turns of an
-event loop: one to two milliseconds of work for either end."""
+"""The approximate bytes of keys and values in one PART.
+
+Encoding or decoding that much blocks either side's event loop for one to two milliseconds.
+"""
 
 
 class Kind(IntEnum):
-    """What a frame is; the first ones name the method of `Storage` that is called."""
+    """The type of a frame. The first values name the `Storage` method that is called."""
 
     GET = 1
     LIST = 2
@@ -57,7 +60,7 @@ class Kind(IntEnum):
     PUT_ALL = 10
 
     REQUEST_PROGRESS = 16
-    """For the connection's watch."""
+    """Requests a progress notification for this connection's watch."""
     HELLO = 17
 
     PART = 32
@@ -72,14 +75,16 @@ class Frame(NamedTuple):
 
 
 class WatchPart(NamedTuple):
-    """`interface.WatchBatch`. The first one is empty, and says that the watch has begun."""
+    """An `interface.WatchBatch` on the wire. The first one is empty and confirms that the watch
+    began.
+    """
 
     events: Sequence[Event]
     revision: int
 
 
 class Refusal(NamedTuple):
-    """A StorageError."""
+    """A StorageError on the wire."""
 
     name: str
     text: str
@@ -100,7 +105,7 @@ ARGUMENTS: dict[int, Any] = {
     Kind.REQUEST_PROGRESS: tuple[()],
     Kind.HELLO: tuple[int],
 }
-"""Those of the method, in its order."""
+"""The argument types of each kind of call, in the order of the method's parameters."""
 
 _ERRORS: dict[str, type[StorageError]] = {
     each.__name__: each
@@ -127,13 +132,13 @@ def frame(call: int, kind: int, payload: bytes) -> bytes:
 
 
 def refusal(error: StorageError) -> bytes:
-    """The payload of an ERROR."""
+    """Encode a StorageError as the payload of an ERROR frame."""
     compact_revision = error.compact_revision if isinstance(error, Compacted) else 0
     return encode(Refusal(type(error).__name__, str(error), compact_revision))
 
 
 def storage_error(payload: bytes) -> StorageError:
-    """The error that an ERROR stands for."""
+    """Decode the payload of an ERROR frame into a StorageError."""
     name, words, compact_revision = _refusal(payload)
     if name == Compacted.__name__:
         return Compacted(compact_revision)
@@ -141,13 +146,13 @@ def storage_error(payload: bytes) -> StorageError:
 
 
 class FrameReader:
-    """Cuts what arrives into frames."""
+    """Splits a byte stream into frames."""
 
     def __init__(self) -> None:
         self._rest = bytearray()
 
     def feed(self, data: bytes) -> Iterator[Frame]:
-        """The frames that are complete with `data`; read them all before the next call."""
+        """Yield the frames that `data` completes. Consume them all before the next call."""
         if self._rest:
             self._rest += data
             if len(self._rest) < self._wanted():
@@ -164,7 +169,9 @@ class FrameReader:
         self._rest += data[at:]
 
     def _wanted(self) -> int:
-        """Bytes of the first frame, as far as that is known: a long one is copied once."""
+        """Return the size of the first buffered frame, if known, so that a long one is copied only
+        once.
+        """
         if len(self._rest) < HEADER.size:
             return HEADER.size
         return HEADER.size + int(HEADER.unpack_from(self._rest)[0])

@@ -1,4 +1,4 @@
-"""The API server's end: its storage is the store behind the socket."""
+"""The API server's side of the storage socket: a `Storage` that calls the store process."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -25,12 +25,18 @@ from podling.programs.adapters.storage_socket.frame_writer import FrameWriter
 from podling.programs.adapters.storage_socket.messages import HEADER, Kind
 
 TIMEOUT = 10.0
-"""Seconds after which a call has failed; the store gives up before that, and says why."""
+"""The timeout of a call in seconds. The store times out earlier and reports a reason."""
 BATCH_MAX = 8
-"""Calls in one write. Without a limit all clients fall into step, and the API server is idle while
-the store works and syncs: a third of the time with 16 writers."""
+"""The maximum number of calls in one socket write.
+
+Without a limit all clients fall into lockstep, and the API server idles while the store works and
+syncs: a third of the time with 16 writers.
+"""
 RETRY_FIRST, RETRY_CAP = 0.005, 0.1
-"""Seconds between attempts to connect: the store reads its log before it listens."""
+"""The first and the maximum delay in seconds between connection attempts.
+
+The store reads its log before it listens.
+"""
 
 
 class StoreGone(Exception):
@@ -38,10 +44,10 @@ class StoreGone(Exception):
 
 
 class StorageClient:
-    """Component and `podling.controlplane.apiserver.storage.interface.Storage`.
+    """A component that implements the API server's `Storage` over the storage socket.
 
-    Calls wait until the store listens. When it goes away `on_death` is called: an API server
-    without a store has nothing to serve, and others are there for its clients.
+    Calls wait until the store listens. If the store goes away, `on_death` is called: an API server
+    without a store has nothing to serve, and its clients can use other replicas.
     """
 
     name = "store-connection"
@@ -59,7 +65,7 @@ class StorageClient:
         self._stopped = False
 
     async def start(self) -> None:
-        """Connects in the background."""
+        """Start connecting to the store in the background."""
         self._tasks.spawn(self._connect(), name="connect")
 
     async def stop(self) -> None:
@@ -123,11 +129,11 @@ class StorageClient:
         await self._write(Kind.COMPACT, revision)
 
     async def status(self) -> StoreStatus:
-        """How the store is. Raises StorageError."""
+        """Return the store's status. Raises StorageError."""
         return messages.store_status(await self._read(Kind.STATUS))
 
     async def metrics(self) -> bytes:
-        """The store's metrics in Prometheus' text format. Raises StorageError."""
+        """Return the store's metrics in the Prometheus text format. Raises StorageError."""
         return messages.metrics_text(await self._read(Kind.METRICS))
 
     async def _read(
@@ -142,7 +148,9 @@ class StorageClient:
             raise Unavailable(str(error)) from error
 
     async def _write(self, kind: Kind, *arguments: object) -> bytes:
-        """A write that was sent and has no answer may have happened."""
+        """Send a write. If it gets no response it may still have happened, so OutcomeUnknown is
+        raised.
+        """
         await self._listening()
         try:
             return await self._calls.call(kind, arguments)
@@ -181,10 +189,11 @@ class StorageClient:
 
 
 class Calls(asyncio.Protocol):
-    """The connection for everything but watches: many calls at once, answered in any order.
+    """The connection for all calls except watches. Calls run concurrently and complete in any
+    order.
 
-    All may take equally long, so they time out in the order in which they began, and one timer does
-    for all of them.
+    All calls have the same timeout, so they expire in the order in which they began and one timer
+    is enough.
     """
 
     def __init__(self, timeout: float, on_lost: Callable[[], None]) -> None:
@@ -192,7 +201,7 @@ class Calls(asyncio.Protocol):
         self._on_lost = on_lost
         self._frames = messages.FrameReader()
         self._waiting: dict[int, tuple[float, asyncio.Future[bytes]]] = {}
-        """Calls without an answer, each with its deadline; the oldest first."""
+        """The calls that await a response, each with its deadline, oldest first."""
         self._timer: asyncio.TimerHandle | None = None
         self._on_part: dict[int, Callable[[bytes], None]] = {}
         self._last = 0
@@ -205,7 +214,7 @@ class Calls(asyncio.Protocol):
         arguments: tuple[object, ...],
         on_part: Callable[[bytes], None] | None = None,
     ) -> bytes:
-        """Returns the payload of the RESULT.
+        """Make one call and return the payload of its RESULT frame.
 
         Raises StorageError, TimeoutError or ConnectionError.
         """
@@ -266,10 +275,10 @@ class Calls(asyncio.Protocol):
 
 
 class SocketWatch:
-    """Implements `podling.controlplane.apiserver.storage.interface.Watch`.
+    """Implements `podling.controlplane.apiserver.storage.interface.Watch` over the storage socket.
 
-    A reader that is too slow costs no memory; it ends with `Compacted` if history goes away before
-    it was read.
+    A slow reader uses no extra memory. Its watch ends with `Compacted` if the history is compacted
+    before it was read.
     """
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -278,7 +287,7 @@ class SocketWatch:
         self._closed = False
 
     async def begin(self, start: bytes, end: bytes, after_revision: int) -> None:
-        """Raises StorageError."""
+        """Start the watch and wait for the store's confirmation. Raises StorageError."""
         self._send(Kind.WATCH, (start, end, after_revision))
         await self._receive()
 
@@ -299,7 +308,7 @@ class SocketWatch:
         self._writer.write(messages.frame(0, kind, messages.encode(arguments)))
 
     async def _receive(self) -> WatchBatch | None:
-        """The next batch; None if this side has closed. Raises StorageError."""
+        """Return the next batch, or None if this side closed the watch. Raises StorageError."""
         while True:
             try:
                 length, _, kind = HEADER.unpack(await self._reader.readexactly(HEADER.size))

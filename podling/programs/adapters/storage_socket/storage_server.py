@@ -1,4 +1,6 @@
-"""The store's end: serves its storage on a Unix socket that only this user can reach."""
+"""The store's side of the storage socket: serves its storage on a Unix socket private to this
+user.
+"""
 
 import asyncio
 import logging
@@ -27,16 +29,16 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """What is served."""
+    """The storage, status and metrics that the storage socket serves."""
 
     storage: Storage
     status: Callable[[], StoreStatus]
     metrics: Callable[[], bytes]
-    """Prometheus' text format."""
+    """Returns the store's metrics in the Prometheus text format."""
 
 
 class StorageServer:
-    """Component; to be started after the store."""
+    """The component that listens on the storage socket. Start it after the store."""
 
     name = "storage-socket"
 
@@ -47,7 +49,7 @@ class StorageServer:
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:
-        """Raises OSError."""
+        """Listen on the socket, replacing a stale one. Raises OSError."""
         self._path.unlink(missing_ok=True)
         self._server = await asyncio.get_running_loop().create_unix_server(
             lambda: Connection(self._service, self._connections), str(self._path)
@@ -55,7 +57,9 @@ class StorageServer:
         self._path.chmod(0o600)
 
     async def stop(self) -> None:
-        """Calls end without an answer; the API server notices that the store has gone."""
+        """Close all connections without answering pending calls, so the API server sees the store
+        is gone.
+        """
         if self._server is not None:
             self._server.close()
             self._path.unlink(missing_ok=True)
@@ -64,10 +68,10 @@ class StorageServer:
 
 
 class Connection(asyncio.Protocol):
-    """One API server's connection: each call is a task, and ends with the connection."""
+    """One connection from an API server. Each call runs as a task that ends with the connection."""
 
     def __init__(self, service: Service, connections: "set[Connection]") -> None:
-        """It is one of `connections` while it is open."""
+        """The connection adds itself to `connections` for as long as it is open."""
         self._service = service
         self._connections = connections
         self._frames = messages.FrameReader()
@@ -128,7 +132,7 @@ class Connection(asyncio.Protocol):
         self._writer.write(call, answer, payload)
 
     async def _do(self, call: int, kind: int, *arguments: Any) -> object:
-        """Returns what the RESULT holds. Raises StorageError."""
+        """Execute one call and return the value of its RESULT frame. Raises StorageError."""
         storage = self._service.storage
         match kind:
             case Kind.GET:
@@ -167,7 +171,7 @@ class Connection(asyncio.Protocol):
         return found._replace(kvs=())
 
     async def _serve_watch(self, call: int, start: bytes, end: bytes, after_revision: int) -> None:
-        """Pass on what happens until the client hangs up. Raises StorageError."""
+        """Stream watch events until the client disconnects. Raises StorageError."""
         watch = await self._service.storage.watch(start, end, after_revision=after_revision)
         self._watch = watch
         try:
@@ -178,14 +182,16 @@ class Connection(asyncio.Protocol):
             await watch.close()
 
     async def _send_part(self, call: int, part: object) -> None:
-        """Returns when the client is ready for more; meanwhile others have their turn."""
+        """Send one PART frame, yield to other tasks, and wait until the client can take more."""
         self._writer.write(call, Kind.PART, messages.encode(part))
         await asyncio.sleep(0)
         await self._writable.wait()
 
 
 def split(kvs: Sequence[KeyValue]) -> Iterator[Sequence[KeyValue]]:
-    """In parts of about `PART_BYTES`, so that no loop is blocked by encoding or decoding them."""
+    """Split records into parts of about `PART_BYTES`, so that encoding them blocks no event
+    loop.
+    """
     begin = size = 0
     for at, kv in enumerate(kvs):
         size += len(kv.key) + len(kv.value) + 64

@@ -1,1 +1,1 @@
-"""`podling apiserver`: its flags, what they come to, and the process."""
+"""`podling apiserver`: its flags, its validated settings, and its process."""

@@ -1,11 +1,12 @@
-"""What an API server that runs alone shows to its clients, and what it makes for that.
+"""The certificates of a standalone API server, and those that it generates.
 
-CERT-DIR/ca.crt .key          an authority, made unless --client-ca-file names another
-CERT-DIR/apiserver.crt .key   the server's own, made unless --tls-cert-file names another
-CERT-DIR/admin.crt .key       the administrator's, of the authority that was made
-CERT-DIR/kubeconfig           for kubectl, as administrator, of the server that started last
+    CERT-DIR/ca.crt .key          a CA, generated unless --client-ca-file names another
+    CERT-DIR/apiserver.crt .key   the serving certificate, generated unless --tls-cert-file is set
+    CERT-DIR/admin.crt .key       the administrator's certificate, signed by the generated CA
+    CERT-DIR/kubeconfig           an admin kubeconfig for the server that started last
 
-Servers of one cluster may share the folder: then all trust the same users, and users trust all.
+The servers of one cluster may share the directory. They then trust the same users, and users trust
+all of them.
 """
 
 import ipaddress
@@ -29,7 +30,9 @@ LOCK = ".busy"
 
 
 def serving_files(settings: ApiServerSettings, clock: WallClock) -> TlsFiles:
-    """What the server shows and demands; what no flag names is made. Raises CredentialsError."""
+    """Return the server's TLS files, generating those that no flag names. Raises
+    CredentialsError.
+    """
     files = settings.serving
     if files.certificate is None or files.authority is None:
         files = _made(settings, clock)
@@ -73,7 +76,9 @@ def _make(settings: ApiServerSettings, clock: WallClock) -> Files:
 
 
 def _issued(authority: Authority, folder: Path, name: str, subject: Subject) -> tuple[Path, Path]:
-    """Certificate and key for `subject`."""
+    """Return the paths of a certificate and key for `subject`, issuing them unless usable ones
+    exist.
+    """
     certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
     reason = authority.issue_unless_good(subject, certificate, key)
     if reason:

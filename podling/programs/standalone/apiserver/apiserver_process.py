@@ -1,4 +1,4 @@
-"""The process of `podling apiserver`: the API server alone, on an etcd or what speaks like one."""
+"""The process of `podling apiserver`: a standalone API server on etcd or a compatible store."""
 
 from pathlib import Path
 
@@ -33,7 +33,9 @@ NAME = "apiserver"
 
 
 def run(settings: ApiServerSettings) -> int:
-    """Run the API server until a signal stops it; returns the exit code. Raises LauncherError."""
+    """Run the API server until a signal stops it, and return the exit code. Raises
+    LauncherError.
+    """
     logs.configure(NAME)
     tls = apiserver_certificates.serving_files(settings, system_wall_clock)
     callers = authentication_files.read(settings.authentication, settings.cert_dir)

@@ -1,6 +1,6 @@
-"""Validated settings of `podling apiserver`. Pure: no file is read, no address bound.
+"""The validated settings of `podling apiserver`. No file is read and no address is bound.
 
-Names and meanings are kube-apiserver's (Kubernetes reference, "kube-apiserver").
+The names and meanings are those of kube-apiserver (Kubernetes reference, "kube-apiserver").
 """
 
 import ipaddress
@@ -14,12 +14,12 @@ from podling.programs.standalone.apiserver.authentication_flags import Authentic
 
 PORT_MAX = 0xFFFF
 SERVICES_MIN = 8
-"""Addresses that the range of Services has at least; kube-apiserver's figure."""
+"""The minimum number of addresses in the Service IP range, the same as in kube-apiserver."""
 
 
 @dataclass(frozen=True, slots=True)
 class ApiServerFlags:
-    """What the command line says, unchecked."""
+    """The command-line flags of `podling apiserver`, before validation."""
 
     etcd_servers: str
     etcd_cafile: str = ""
@@ -46,7 +46,9 @@ class ApiServerFlags:
 
 @dataclass(frozen=True, slots=True)
 class Files:
-    """A certificate, its key, and the authority that the other side must have. PEM."""
+    """The PEM files of one side of a TLS connection: certificate, key, and the CA to verify the
+    peer.
+    """
 
     certificate: Path | None
     key: Path | None
@@ -55,21 +57,23 @@ class Files:
 
 @dataclass(frozen=True, slots=True)
 class ApiServerSettings:
-    """Flags that go together."""
+    """The validated settings of `podling apiserver`."""
 
     etcd: tuple[Url, ...]
     etcd_tls: Files | None
-    """None: in the clear."""
+    """The TLS files for connecting to etcd, or None for plaintext."""
     bind_address: str
     port: int
     advertise_address: str
     cert_dir: Path
     serving: Files
-    """No certificate: one is made. No authority: one is made, and a kubeconfig for it."""
+    """The serving TLS files. A missing certificate is generated, and so is a missing CA with a
+    kubeconfig.
+    """
     kubelet_client: Files | None
     service_range: str
     event_ttl: float
-    """Seconds, as all durations here."""
+    """The lifetime of Events. Like all durations here, it is in seconds."""
     compaction_interval: float
     not_ready_toleration: int
     unreachable_toleration: int
@@ -78,7 +82,7 @@ class ApiServerSettings:
 
 
 def settings(flags: ApiServerFlags) -> ApiServerSettings:
-    """Raises SettingsError and UrlError."""
+    """Validate the flags and return the settings. Raises SettingsError and UrlError."""
     etcd = etcd_urls.parse("etcd-servers", flags.etcd_servers, sockets=True)
     if not etcd:
         raise SettingsError("--etcd-servers: there must be at least one URL")
@@ -156,7 +160,9 @@ def _files(
 
 
 def _advertised(flags: ApiServerFlags) -> str:
-    """Where other components find this server, in the form that all servers publish."""
+    """Return the address that this server advertises, in the canonical form that all servers
+    publish.
+    """
     bound = ipaddress.ip_address(flags.bind_address)
     if flags.advertise_address:
         _check_address("advertise-address", flags.advertise_address)

@@ -1,4 +1,4 @@
-"""Reads the files that flags about authentication name, and makes the key that none names.
+"""Reads the files that the authentication flags name, and generates a signing key if none is given.
 
 CERT-DIR/sa.key     signs the tokens of service accounts; all servers of a cluster need the same
 """
@@ -17,7 +17,7 @@ from podling.programs.standalone.apiserver.authentication_flags import Authentic
 
 
 def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:
-    """Raises CredentialsError or SettingsError."""
+    """Build the authentication configuration. Raises CredentialsError or SettingsError."""
     users = token_file.parse(token_file.hashed(read_token_file(flags.token_auth_file)))
     oidc = flags.oidc()
     return AuthenticationConfig(

@@ -1,6 +1,6 @@
-"""Whose credentials `podling apiserver` takes, as its flags say it, checked.
+"""The authentication flags of `podling apiserver`, and their validation.
 
-Names and meanings are kube-apiserver's (Kubernetes reference, "kube-apiserver").
+The names and meanings are those of kube-apiserver (Kubernetes reference, "kube-apiserver").
 """
 
 from collections.abc import Sequence
@@ -13,12 +13,12 @@ from podling.cluster.user_flags import OidcFlags, check_https
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 EXPIRATION_MIN, EXPIRATION_MAX = 3600, 1 << 32
-"""Seconds that --service-account-max-token-expiration may be."""
+"""The allowed range of --service-account-max-token-expiration, in seconds."""
 
 
 @dataclass(frozen=True, slots=True)
 class AuthenticationFlags(OidcFlags):
-    """What the command line says."""
+    """The command-line flags about authentication."""
 
     token_auth_file: str = ""
     enable_bootstrap_token_auth: bool = False
@@ -36,7 +36,7 @@ class AuthenticationFlags(OidcFlags):
         return round(flag_values.duration(flag, self.service_account_max_token_expiration))
 
     def check(self) -> None:
-        """Raises SettingsError."""
+        """Validate the flags. Raises SettingsError."""
         if not self.service_account_issuer:
             raise SettingsError("--service-account-issuer: there must be at least one")
         for issuer in self.service_account_issuer:

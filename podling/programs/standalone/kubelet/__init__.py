@@ -1,1 +1,1 @@
-"""`podling kubelet`: from its flags to a running kubelet, and how it learns of a shutdown."""
+"""`podling kubelet`: its flags, its configuration, its process, and shutdown detection."""

@@ -1,7 +1,7 @@
-"""Turns a KubeletConfiguration into values for the flags of `podling kubelet`.
+"""Converts a KubeletConfiguration file into values for the flags of `podling kubelet`.
 
-As in upstream's loader, a null field is absent, a zero value stands for the default wherever Go
-cannot tell it from an absent one, and relative paths start at the file's directory.
+As in upstream's loader, a null field counts as absent, a zero value means the default wherever Go
+cannot tell it from an absent one, and relative paths are resolved against the file's directory.
 """
 
 import os
@@ -54,7 +54,9 @@ _ZERO_IS_DEFAULT: Final = (
 
 
 def read(path: Path) -> tuple[dict[str, str], list[str]]:
-    """The flags' values, and the fields that are not applied. Raises FileError and OSError."""
+    """Return the flag values in a file, and the fields that are ignored. Raises FileError and
+    OSError.
+    """
     fields = config_files.parse(path.read_bytes(), config_files.as_text)
     if not isinstance(fields, dict) or fields.get("kind") != "KubeletConfiguration":
         raise FileError("it is not a KubeletConfiguration")

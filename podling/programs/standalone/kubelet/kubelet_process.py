@@ -24,7 +24,7 @@ from podling.programs.standalone.kubelet.kubelet_settings import Flags, settings
 
 
 def run(layout: Layout, flags: Flags) -> int:
-    """Run until SIGTERM or SIGINT; returns the exit code. Raises LauncherError."""
+    """Run the kubelet until SIGTERM or SIGINT, and return the exit code. Raises LauncherError."""
     config, access = settings(layout, flags, system_wall_clock)
     # Each would remove the other's pods as orphans.
     lock = try_lock(config.root_directory / "kubelet.lock")

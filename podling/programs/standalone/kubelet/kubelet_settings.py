@@ -1,7 +1,8 @@
-"""From the flags of `podling kubelet` to its configuration and its credentials.
+"""Builds the configuration and credentials of `podling kubelet` from its flags.
 
-ROOT-DIR/pki/kubelet.crt .key   of the node API; in the cluster of --dir also the node's identity
-ROOT-DIR/pki/client-ca.crt      the cluster's authority, copied from the kubeconfig
+ROOT-DIR/pki/kubelet.crt .key   the node API's serving certificate; in the cluster of --dir it
+                                is also the node's identity
+ROOT-DIR/pki/client-ca.crt      the cluster's CA, copied from the kubeconfig
 """
 
 import ipaddress
@@ -34,11 +35,13 @@ from podling.node.kubelet.shutdown.node_shutdown import ShutdownPolicy
 log = logging.getLogger(__name__)
 
 Flags = Mapping[str, Any]
-"""By their names in `podling.cli.kubelet`, converted to their types."""
+"""The typed flag values, by their parameter names in `podling.cli.kubelet`."""
 
 
 def settings(layout: Layout, flags: Flags, clock: WallClock) -> tuple[KubeletConfig, Kubeconfig]:
-    """Check the flags, then make the certificates that they do not name. Raises LauncherError."""
+    """Validate the flags and generate the certificates that they do not name. Raises
+    LauncherError.
+    """
     local = flags["kubeconfig"] is None
     if local and not layout.cluster_file.exists():
         raise SettingsError(f"no cluster in {layout.root}: give --kubeconfig, or run: podling up")
@@ -181,7 +184,7 @@ def _addresses(flag: str, text: str) -> tuple[str, ...]:
 
 
 def _address_towards(server: str) -> str:
-    """Connecting a UDP socket sends nothing, but chooses the route."""
+    """Return the local address that routes to `server`. Connecting a UDP socket sends nothing."""
     try:
         family, kind, _, _, address = socket.getaddrinfo(
             urlsplit(server).hostname, 443, type=socket.SOCK_DGRAM

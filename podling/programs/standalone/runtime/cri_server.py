@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 
 def run(options: RuntimeOptions, router: Router | None, shim: int) -> int:
-    """`shim` is a pidfd. Returns the exit code."""
+    """Serve the CRI and return the exit code. `shim` is a pidfd of the shim process."""
     return components.run_process(_serve(options, router, shim))
 
 

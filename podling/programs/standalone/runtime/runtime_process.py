@@ -24,9 +24,11 @@ from podling.node.runtime.shim.main import ShimConfig, run_shim
 from podling.programs.shim import node_files
 
 SERVER = "podling.programs.standalone.runtime.cri_server"
-"""Imported after the fork: the shim must stay without gRPC."""
+"""The CRI server's module. It is imported after the fork, so that the shim does not load gRPC."""
 SHIM_SOCKET = Path("shim.sock")
-"""Relative to the state directory, whose path may be too long for a socket."""
+"""The shim's socket, relative to the state directory, whose full path may be too long for a
+socket.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,14 +43,16 @@ class RuntimeOptions:
     nri_socket: Path | None
 
     def router(self) -> Router | None:
-        """None for loopback addresses. It lasts while a process that called this lives."""
+        """Acquire the pod network's router, or None for a loopback range. It lives as long as any
+        holder.
+        """
         if self.pod_cidr.is_loopback:
             return None
         return shared_router.acquire(self.pod_cidr.supernet(new_prefix=16), self.state / "router")
 
 
 def run(options: RuntimeOptions) -> int:
-    """Serve until a signal comes or the shim dies; returns the exit code. Raises OSError."""
+    """Serve until a signal arrives or the shim dies, and return the exit code. Raises OSError."""
     logs.configure("runtime")
     for path in (options.socket, options.nri_socket):
         if path and _listening_process(path):
@@ -90,7 +94,7 @@ def _start_shim(options: RuntimeOptions) -> int:
 
 
 def _listening_process(path: Path) -> int:
-    """The pid of what serves this socket; 0: nothing does."""
+    """Return the PID of the process that listens on this socket, or 0 if there is none."""
     with socket.socket(socket.AF_UNIX) as connection:
         if connection.connect_ex(str(path)):
             return 0

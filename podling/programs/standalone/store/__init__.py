@@ -1,1 +1,1 @@
-"""`podling store`: its flags, what they come to, and the process."""
+"""`podling store`: its flags, its validated settings, and its process."""

@@ -1,10 +1,10 @@
-"""Certificates that a member of the store makes for itself, if so configured.
+"""The certificates that a store member generates for itself with --auto-tls and --peer-auto-tls.
 
-    DIR/tls/client-ca.crt     --auto-tls: an authority of this member's own, for clients to trust
-    DIR/tls/client.crt .key   what it signed for this member
+    DIR/tls/client-ca.crt     --auto-tls: this member's own CA, for clients to trust
+    DIR/tls/client.crt .key   this member's serving certificate, signed by that CA
 
-With --peer-auto-tls nothing is kept: every member derives the same authority from the cluster's
-token, so who does not know the token is no member. The usual token is known to all.
+With --peer-auto-tls nothing is saved. Every member derives the same CA from the cluster token, so
+only those who know the token can be members. The default token is public knowledge.
 """
 
 import ipaddress
@@ -26,7 +26,9 @@ ADDRESSES = ("127.0.0.1", "::1")
 
 
 def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate:
-    """Made at the first start, and kept: clients may have taken note of it."""
+    """Return the serving certificate for clients. It is generated once and kept, as clients may pin
+    it.
+    """
     tls = settings.client_tls
     assert tls is not None
     folder = settings.data_dir / FOLDER
@@ -46,7 +48,7 @@ def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate:
 
 
 def for_peers(settings: StoreSettings, clock: WallClock) -> PeerTls:
-    """What a member of this token shows to the others."""
+    """Return this member's peer certificate, signed by the CA derived from the cluster token."""
     assert settings.peer_tls is not None
     authority = Authority.of_secret(PEER_AUTHORITY, settings.token.encode(), clock)
     certificate, key = authority.sign(_subject(settings.name, settings.advertised_peers))
@@ -56,7 +58,9 @@ def for_peers(settings: StoreSettings, clock: WallClock) -> PeerTls:
 
 
 def _subject(name: str, urls: Iterable[Url]) -> Subject:
-    """Whom a certificate speaks for: a member, wherever it is found."""
+    """Return a certificate subject for a member that is valid for all its URLs and for
+    localhost.
+    """
     hosts = {url.host for url in urls if url.host}
     addresses = {host for host in hosts if _is_address(host)} | set(ADDRESSES)
     names = hosts - addresses | set(HOST_NAMES)

@@ -1,4 +1,4 @@
-"""The flags of `podling store` from a file in etcd's form (`--config-file`; etcd: server/embed).
+"""Reads the flags of `podling store` from an etcd-style `--config-file` (etcd: server/embed).
 
     name: a
     initial-cluster: a=http://10.0.0.1:2380,b=http://10.0.0.2:2380
@@ -7,10 +7,10 @@
       client-cert-auth: true
     log-outputs: [stderr]
 
-YAML, whose keys are the names of the flags; those about TLS are in a section of their own, without
-`peer-`. Stricter than etcd, which passes over keys that it does not know.
+The file is YAML whose keys are the flag names. TLS flags have their own sections, without the
+`peer-` prefix. Unlike in etcd, unknown keys are errors.
 
-Imported when there is such a file: the library takes its time.
+This module is imported only when there is such a file, because the YAML library is slow to load.
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,7 +28,7 @@ SECTIONS = {
     PEER_SECURITY: "peer-transport-security",
 }
 LISTS = ("log_outputs",)
-"""What is a list in such a file, and parted by commas on the command line."""
+"""The flags that are lists in the file and comma-separated on the command line."""
 KINDS: Mapping[type, tuple[type, str]] = {
     bool: (bool, "true or false"),
     int: (int, "a number"),
@@ -40,11 +40,11 @@ Place = tuple[str, str]
 
 
 class ConfigFileError(LauncherError):
-    """The file cannot be read, or says what cannot be; the text names it and the key."""
+    """The config file is unreadable or invalid. The message names the file and the key."""
 
 
 def settings_of(path: Path) -> StoreSettings:
-    """Raises ConfigFileError."""
+    """Read and validate a config file. Raises ConfigFileError."""
     flags, given = read(path)
     try:
         return settings(flags, given)
@@ -53,7 +53,7 @@ def settings_of(path: Path) -> StoreSettings:
 
 
 def read(path: Path) -> tuple[StoreFlags, set[str]]:
-    """All flags, and the names of those that are in the file. Raises ConfigFileError."""
+    """Return all flags and the names of those that the file sets. Raises ConfigFileError."""
     places = dict(_places())
     values: dict[str, Any] = {}
     for place, value in _entries(path):
@@ -68,7 +68,7 @@ def read(path: Path) -> tuple[StoreFlags, set[str]]:
 
 
 def _places() -> Iterator[tuple[Place, "Field[Any]"]]:
-    """Where each flag stands in a file; those with former names have several places."""
+    """Yield each flag's section and key in the file. A flag with former names has several."""
     for flag in fields(StoreFlags):
         section = SECTIONS.get(flag.metadata["section"], "")
         for name in (flag.name.replace("_", "-"), *flag.metadata["aliases"]):

@@ -1,4 +1,4 @@
-"""The certificates of one member of the store: given and tried, or made (`made_certificates`)."""
+"""Loads and verifies a store member's certificates, or has `auto_tls` generate them."""
 
 import importlib
 import ssl
@@ -12,15 +12,19 @@ from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.programs.standalone.store.store_settings import StoreSettings, TlsSettings
 
 MAKING = "podling.programs.standalone.store.auto_tls"
-"""Imported when something is to be made; it takes its time."""
+"""The module that generates certificates. It is slow to load, so it is imported only when
+needed.
+"""
 
 
 class CertificateError(LauncherError):
-    """A file of a certificate that cannot be used; the text says which, and why."""
+    """A certificate or key file is unusable. The message says which one and why."""
 
 
 def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate | None:
-    """What listeners for https show; None if there is none. Raises CertificateError."""
+    """Return the certificate for HTTPS client listeners, or None without any. Raises
+    CertificateError.
+    """
     tls = settings.client_tls
     if tls is None:
         return None
@@ -32,7 +36,7 @@ def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate 
 
 
 def for_peers(settings: StoreSettings, clock: WallClock) -> PeerTls | None:
-    """What this member shows to others; None in the clear. Raises CertificateError."""
+    """Return this member's peer TLS credentials, or None for plaintext. Raises CertificateError."""
     tls = settings.peer_tls
     if tls is None:
         return None
@@ -47,7 +51,7 @@ def for_peers(settings: StoreSettings, clock: WallClock) -> PeerTls | None:
 
 
 def _tried(tls: TlsSettings, prefix: str) -> tuple[Path, Path]:
-    """Certificate and key of `tls`; raises CertificateError unless they can be used."""
+    """Return the certificate and key paths of `tls`. Raises CertificateError unless they load."""
     assert tls.certificate is not None and tls.key is not None  # settings demand it
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     for flag, path in _files(tls):

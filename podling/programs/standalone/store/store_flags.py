@@ -1,7 +1,7 @@
-"""The flags of `podling store`: etcd's names, meanings and defaults, as one table.
+"""The flags of `podling store` in one table, with etcd's names, meanings and defaults.
 
-The name of a field is the name of its flag, and, in capitals after ETCD_, of its environment
-variable. Source: etcd's documentation, "Configuration options".
+A field's name is the name of its flag and, in uppercase after ETCD_, of its environment variable.
+Source: etcd's documentation, "Configuration options".
 """
 
 from dataclasses import dataclass, field
@@ -20,25 +20,27 @@ WITHOUT_EFFECT = "Accepted for compatibility with etcd, but without effect"
 
 
 def _flag(default: Any, section: str, text: str, *aliases: str, secret: bool = False) -> Any:
-    """`aliases` are former names, without their dashes."""
+    """Declare a flag with its help `text`. `aliases` are its former names, without leading
+    dashes.
+    """
     metadata = {"section": section, "help": text, "aliases": aliases}
     return field(default=default, metadata=metadata, repr=not secret)
 
 
 def _idle(default: Any, text: str, *aliases: str) -> Any:
-    """A flag of etcd that scripts give by habit, and that has no bearing on this program."""
+    """Declare an etcd flag that scripts commonly pass and that is accepted but ignored."""
     return _flag(default, WITHOUT_EFFECT, text, *aliases)
 
 
 def _absent(default: Any, text: str) -> Any:
-    """The same, of something that is not here: nothing but its default can be given."""
+    """Declare an etcd flag for an unsupported feature. Only its default value is accepted."""
     metadata = {"section": WITHOUT_EFFECT, "help": text, "aliases": (), "only_default": True}
     return field(default=default, metadata=metadata)
 
 
 @dataclass(frozen=True, slots=True)
 class StoreFlags:
-    """What the command line says, unchecked. Lists are separated by commas."""
+    """The command-line flags of `podling store`, before validation. Lists are comma-separated."""
 
     name: str = _flag("default", MEMBER, "Name of this member in --initial-cluster.")
     data_dir: str = _flag("", MEMBER, "Directory of this member's data (default: NAME.podling).")

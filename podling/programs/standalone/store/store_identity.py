@@ -1,8 +1,8 @@
-"""Which member this is: the one its data directory belongs to, one that was added, or a new one.
+"""Determines which member this process is: that of its data directory, an added one, or a new one.
 
-As in etcd, a data directory that was used before wins over what the flags say of the cluster: they
-describe a first start only. At a first start the others are queried, so that a member which has
-lost its data does not begin again under its old name, having forgotten what it promised.
+As in etcd, an existing data directory overrides the cluster flags, which only describe the first
+start. At a first start the other members are queried. This keeps a member that lost its data from
+starting again under its old name, having forgotten its votes and acknowledgments.
 """
 
 import logging
@@ -27,19 +27,19 @@ from podling.programs.standalone.store.store_settings import StoreSettings
 log = logging.getLogger(__name__)
 
 ETCD_FOLDER = "member"
-"""What etcd keeps its files in."""
+"""The subdirectory in which etcd keeps its files."""
 PROPOSAL_OVERHEAD = 512 * 1024
-"""What a replicated command may be larger than the request in it, as in etcd."""
+"""The bytes by which a replicated command may exceed the size of its request, as in etcd."""
 JOIN_SECONDS = 5.0
-"""How long a member that joins looks for the cluster."""
+"""Seconds for which a joining member tries to find the cluster."""
 
 
 class ForeignDirectory(LauncherError):
-    """The data directory is another program's, or none."""
+    """The data directory belongs to another program, or is not a usable directory."""
 
 
 class NotAMember(LauncherError):
-    """The cluster does not know this member, or knows it as one that has begun already."""
+    """The cluster does not know this member, or knows that it has already been started before."""
 
 
 async def replica_config(
@@ -49,7 +49,10 @@ async def replica_config(
     *,
     join_seconds: float = JOIN_SECONDS,
 ) -> ReplicaConfig:
-    """Raises ForeignDirectory, NotAMember and DataDirectoryError."""
+    """Determine this member's identity and peers, and return its replica configuration.
+
+    Raises ForeignDirectory, NotAMember and DataDirectoryError.
+    """
     _check_usable(settings.data_dir)
     _warn_if_open(settings.data_dir)
     kept = _kept(settings.data_dir, disk)
@@ -92,7 +95,9 @@ def _config(
 
 
 def _check_usable(directory: Path) -> None:
-    """Raises ForeignDirectory."""
+    """Raise ForeignDirectory if `directory` is unreadable, not a directory, or holds etcd's
+    data.
+    """
     try:
         entries = os.listdir(directory)
     except FileNotFoundError:
@@ -111,7 +116,9 @@ def _check_usable(directory: Path) -> None:
 
 
 def _warn_if_open(directory: Path) -> None:
-    """The files are private, but any user who may write to their folder can remove them."""
+    """Warn if other users can access the data directory: with write access they could remove its
+    files.
+    """
     if not directory.exists():
         return
     mode = directory.stat().st_mode
@@ -123,20 +130,22 @@ def _warn_if_open(directory: Path) -> None:
 
 
 def _kept(directory: Path, disk: Disk) -> Identity | None:
-    """Whose data directory it is; None if it has not been used yet."""
+    """Return the identity saved in the data directory, or None if it has not been used yet."""
     path = directory / data_dir.IDENTITY
     return data_dir.parse_identity(path, disk.read(path))[0] if disk.exists(path) else None
 
 
 def _has_log(directory: Path, disk: Disk) -> bool:
-    """Not so before a first start, after `snapshot restore`, and where the log was lost."""
+    """Return whether there is a WAL: not before a first start, after `snapshot restore`, or if
+    lost.
+    """
     path = directory / "wal"
     names = disk.list_files(path) if disk.exists(path) else []
     return any(segments.parse_name(path / name) is not None for name in names)
 
 
 def _described(settings: StoreSettings) -> dict[int, Member]:
-    """The members that the flags describe, with etcd's ids."""
+    """Return the members listed in the flags, by the member IDs that etcd would compute."""
     described = {}
     for name, urls in settings.members.items():
         peer_urls = tuple(url.text for url in urls)
@@ -153,7 +162,7 @@ def _all_urls(settings: StoreSettings) -> list[str]:
 
 
 async def _find(settings: StoreSettings, tls: PeerTls | None, seconds: float) -> Found:
-    """The cluster to join, which must be the one that the flags describe."""
+    """Find the cluster to join, and check that its members match the flags."""
     own = _own_urls(settings)
     try:
         found = await joining.find_cluster(_all_urls(settings), own, tls, timeout=seconds)
@@ -178,9 +187,9 @@ async def _find(settings: StoreSettings, tls: PeerTls | None, seconds: float) ->
 async def _check_not_begun(
     settings: StoreSettings, identity: Identity, tls: PeerTls | None, lost: str
 ) -> None:
-    """Raise NotAMember if the others have heard of this member before.
+    """Raise NotAMember if the other members know that this one has been started before.
 
-    `lost` says what is wrong with its directory then.
+    `lost` describes, for that error, what is wrong with its data directory.
     """
     if len(settings.members) == 1:
         return
@@ -195,7 +204,9 @@ async def _check_not_begun(
 
 
 def _refuse_begun(settings: StoreSettings, identity: Identity, found: Found, lost: str) -> None:
-    """A member that has published client URLs has been started before."""
+    """Raise NotAMember if this member has published client URLs, which means it was started
+    before.
+    """
     me = found.membership.members.get(identity.member_id)
     if me is not None and me.client_urls:
         raise NotAMember(

@@ -1,4 +1,4 @@
-"""The process of `podling store`: one member, its listeners, and what keeps the process well."""
+"""The process of `podling store`: one member, its listeners, and its startup and shutdown."""
 
 import contextlib
 import importlib
@@ -37,21 +37,27 @@ from podling.programs.standalone.store.store_settings import StoreSettings
 log = logging.getLogger(__name__)
 
 HTTP = "podling.controlplane.store.etcd.http_endpoints"
-"""Imported where it is wanted; it takes as long as all the rest."""
+"""The module of the HTTP endpoints. It doubles the import time, so it is imported only when
+needed.
+"""
 TOKEN_KEYS = "podling.programs.standalone.store.token_keys"
-"""The same."""
+"""The module that reads JWT keys. It is slow to load, so it is imported only when needed."""
 REQUEST_SECONDS = 5.0
-"""How long a request may take when the leader does not change; two elections more as it does."""
+"""The request timeout under a stable leader. Two election timeouts are added for a leader
+change.
+"""
 EXPECTED = (DataDirectoryError, ReplicaError, TransportError, InconsistentData)
-"""Start-up errors that are the operator's to fix: their texts say what to do."""
+"""Startup errors that the operator must fix. Their messages say what to do."""
 
 
 class CannotStart(LauncherError):
-    """The data directory, or a file of logs, cannot be used."""
+    """The data directory or a log output file is unusable."""
 
 
 def run(settings: StoreSettings) -> int:
-    """Run the member until it is signalled to stop; returns the exit code. Raises LauncherError."""
+    """Run the member until it is signaled to stop, and return the exit code. Raises
+    LauncherError.
+    """
     try:
         logs.configure(settings.name, settings.log_level, settings.log_outputs)
     except OSError as error:
@@ -126,7 +132,7 @@ def _server(
 
 
 def _signer(settings: StoreSettings) -> Signer | None:
-    """What signs the tokens of users; None if they are not signed. Raises TokenKeyError."""
+    """Return the JWT signer for auth tokens, or None for simple tokens. Raises TokenKeyError."""
     if settings.jwt is None:
         return None
     signer: Signer = importlib.import_module(TOKEN_KEYS).signer(settings.jwt, system_wall_clock)
@@ -154,7 +160,7 @@ def _listeners(
     registry: CollectorRegistry,
     calls: ClientCalls,
 ) -> list[Component]:
-    """For clients, and for those who watch over the process."""
+    """Return the listeners for client traffic and for the metrics and health endpoints."""
     certificate = store_certificates.for_clients(settings, system_wall_clock)
     found: list[Component] = []
     for url in settings.listen_clients:
@@ -182,10 +188,10 @@ def _publication(settings: StoreSettings, server: StoreServer, stop: Shutdown) -
 
 
 class InterruptibleStart:
-    """Starts the store so that a signal to stop meanwhile ends the process at once.
+    """Starts the store so that a stop signal during startup ends the process immediately.
 
-    Reading a large log back keeps the event loop busy, which hears of signals only afterwards. A
-    member that has not started has acknowledged nothing, so it can just end.
+    Replaying a large log blocks the event loop, which would only handle the signal afterwards. A
+    member that has not started has acknowledged nothing, so it can simply exit.
     """
 
     def __init__(self, server: StoreServer) -> None:
@@ -206,9 +212,10 @@ class InterruptibleStart:
 
 
 class GracefulShutdown:
-    """Stopped first: hands leadership over while requests are still served, then ends watches.
+    """A component that, on shutdown, transfers leadership while still serving and then ends
+    watches.
 
-    So those who write notice nothing, and those who watch go on at another member.
+    It is stopped first. Writers notice nothing, and watchers resume on another member.
     """
 
     name = "leadership-transfer"
@@ -219,7 +226,7 @@ class GracefulShutdown:
         self._timeout = timeout
 
     async def start(self) -> None:
-        """There is nothing to do yet."""
+        """Do nothing. This component only acts when it is stopped."""
 
     async def stop(self) -> None:
         replica = self._server.replica

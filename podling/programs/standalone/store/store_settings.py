@@ -1,7 +1,7 @@
-"""Validates the flags of `podling store`: settings, or an error that says what to do.
+"""Validates the flags of `podling store`, giving settings or an error that says what to do.
 
-Pure: no file is read and no address is bound. The checks are etcd's (server/embed, Config.Validate;
-server/config, VerifyBootstrap), and those that keep a member from serving in the clear by mistake.
+No file is read and no address is bound. The checks are etcd's (server/embed, Config.Validate;
+server/config, VerifyBootstrap), plus some that keep a member from serving plaintext by mistake.
 """
 
 from collections.abc import Collection, Mapping
@@ -17,12 +17,14 @@ from podling.programs.standalone.store.store_flags import WITHOUT_EFFECT, StoreF
 from podling.programs.standalone.store.token_options import JwtOptions
 
 ELECTION_TIMEOUT_MAX = 50_000
-"""Milliseconds; etcd refuses more."""
+"""The maximum election timeout in milliseconds, the same as in etcd."""
 ELECTION_HEARTBEATS = 5
-"""How many heartbeats an election timeout must have at least."""
+"""The minimum number of heartbeat intervals in an election timeout."""
 REQUEST_BYTES_MAX = 32 * 1024 * 1024
-"""Members take messages of twice that from each other; an entry of the log that does not fit into
-one would be sent again and again, and nothing behind it would get through."""
+"""The maximum value of --max-request-bytes, half the size limit of peer messages.
+
+A log entry that does not fit into one message would be resent forever and block all later entries.
+"""
 INITIAL_CHECK_GATE = "InitialCorruptCheck"
 BCRYPT_COSTS = range(4, 32)
 LOGGERS = ("zap", "capnslog")
@@ -38,23 +40,23 @@ LEVELS = {
 
 @dataclass(frozen=True, slots=True)
 class TlsSettings:
-    """Certificates of one side. Paths of PEM files."""
+    """The TLS settings for either clients or peers. The paths are PEM files."""
 
     certificate: Path | None = None
     key: Path | None = None
     authority: Path | None = None
-    """Whose certificates callers must have; None: they need none."""
+    """The CA that must have signed callers' certificates, or None if they need no certificate."""
     automatic: bool = False
-    """Make a self-signed certificate."""
+    """Whether to generate the certificate instead of reading it from a file."""
     allowed_names: frozenset[str] = frozenset()
-    """Common names that callers' certificates may have; empty: any."""
+    """The common names that callers' certificates may have. If empty, any is allowed."""
     names_users: bool = False
-    """The common name of a client's certificate is the user that asks, if it shows no token."""
+    """Whether the common name of a client certificate identifies the user when no token is sent."""
 
 
 @dataclass(frozen=True, slots=True)
 class StoreSettings:
-    """Durations are in seconds, sizes in bytes."""
+    """The validated settings of `podling store`. Durations are in seconds and sizes in bytes."""
 
     name: str
     data_dir: Path
@@ -64,44 +66,46 @@ class StoreSettings:
     advertised_clients: tuple[Url, ...]
     advertised_peers: tuple[Url, ...]
     advertised_peers_given: bool
-    """The user has written them; later starts need not."""
+    """Whether the user set the advertised peer URLs explicitly. Restarts do not have to."""
     members: Mapping[str, tuple[Url, ...]]
-    """Of a new cluster, or of the one to join."""
+    """The peer URLs of each member of the new cluster, or of the cluster to join."""
     join: bool
     token: str = field(repr=False)
-    """Of the cluster; with certificates that members make themselves, what makes a member one."""
+    """The cluster token. With --peer-auto-tls it is also the secret that grants membership."""
     client_tls: TlsSettings | None
-    """None: no listener is for https."""
+    """The TLS settings for clients, or None if no client listener uses HTTPS."""
     peer_tls: TlsSettings | None
     heartbeat_interval: float
     election_timeout: float
     snapshot_count: int
     strict_reconfiguration: bool
     quota: int
-    """0: the default; negative: none."""
+    """The space quota in bytes. 0 means the default, and a negative value means no limit."""
     max_request_bytes: int
     max_txn_ops: int
     progress_interval: float
     jwt: JwtOptions | None
-    """None: users are given simple tokens."""
+    """The options for JWT auth tokens, or None for simple tokens."""
     token_ttl: float
-    """Of simple tokens."""
+    """The TTL of simple auth tokens."""
     bcrypt_cost: int
     initial_corrupt_check: bool
     corrupt_check_interval: float
-    """0: members are not compared."""
+    """The interval at which the members' data is compared. 0 disables the check."""
     compaction_mode: str
     compaction_retention: float
-    """Seconds, or revisions; 0: all history is kept."""
+    """The history to keep, in seconds or revisions depending on the mode. 0 keeps all of it."""
     log_level: str
     log_outputs: tuple[str, ...]
     """`stderr`, `stdout`, or paths of files."""
     warnings: tuple[str, ...] = ()
-    """What is allowed and should be known."""
+    """Warnings about settings that are allowed but that the user should know about."""
 
 
 def settings(flags: StoreFlags, given: Collection[str]) -> StoreSettings:
-    """Check `flags`, of which the user wrote those `given`; raises SettingsError and UrlError."""
+    """Validate `flags`, of which the user set those in `given`. Raises SettingsError and
+    UrlError.
+    """
     _check_numbers(flags)
     if flags.force_new_cluster:
         raise SettingsError(
@@ -209,7 +213,7 @@ def _check_urls(
 def _members(
     flags: StoreFlags, given: Collection[str], name: str
 ) -> tuple[tuple[Url, ...], Mapping[str, tuple[Url, ...]]]:
-    """This member's own peer URLs, and those of all members."""
+    """Return this member's peer URLs, and those of all members by name."""
     own = etcd_urls.parse("initial-advertise-peer-urls", flags.initial_advertise_peer_urls)
     if not own:
         raise SettingsError("--initial-advertise-peer-urls: there must be at least one")
@@ -249,7 +253,9 @@ def _peer_tls(
     own: tuple[Url, ...],
     members: Mapping[str, tuple[Url, ...]],
 ) -> TlsSettings | None:
-    """Each URL says whether it is for TLS: a cluster can go over to it member by member."""
+    """Return the peer TLS settings. TLS is chosen per URL, so a cluster can migrate member by
+    member.
+    """
     tls = TlsSettings(
         certificate=flag_values.path(flags.peer_cert_file),
         key=flag_values.path(flags.peer_key_file),
@@ -276,7 +282,9 @@ def _peer_tls(
 def _checked(
     prefix: str, urls_flag: str, tls: TlsSettings, demand: bool, urls: tuple[Url, ...]
 ) -> TlsSettings | None:
-    """`tls`, if a URL is for https; raises SettingsError if the two do not go together."""
+    """Return `tls` if any URL is HTTPS, otherwise None. Raises SettingsError if they are
+    inconsistent.
+    """
     if not any(url.secure for url in urls):
         for flag, value in (
             ("cert-file", tls.certificate),
@@ -314,7 +322,9 @@ def _retention(flags: StoreFlags) -> float:
 
 
 def _initial_check(gates: str) -> bool:
-    """What newer releases of etcd, and so kubeadm, have in place of a flag."""
+    """Return whether --feature-gates enables the initial corruption check, as newer etcd and
+    kubeadm do.
+    """
     requested = False
     for gate in filter(None, (part.strip() for part in gates.split(","))):
         name, _, value = gate.partition("=")
@@ -342,7 +352,9 @@ def _log_outputs(text: str) -> tuple[str, ...]:
 
 
 def _without_effect(flags: StoreFlags, given: Collection[str]) -> list[str]:
-    """Raises SettingsError if one of these flags asks for something that is not here."""
+    """Return warnings about ignored etcd flags. Raises SettingsError if one asks for a missing
+    feature.
+    """
     idle = []
     for each in fields(StoreFlags):
         if each.metadata["section"] != WITHOUT_EFFECT or each.name not in given:

@@ -1,6 +1,6 @@
-"""Reads the keys of `--auth-token=jwt,...`, and tries them.
+"""Reads and verifies the keys of `--auth-token=jwt,...`.
 
-Imported when they are wanted: the libraries take their time.
+This module is imported only when needed, because its libraries are slow to load.
 """
 
 from pathlib import Path
@@ -19,11 +19,11 @@ CERTIFICATE = b"-----BEGIN CERTIFICATE-----"
 
 
 class TokenKeyError(LauncherError):
-    """A file of a key that cannot be used; the text says which, and why, and nothing of the key."""
+    """A JWT key file is unusable. The message says which one and why, without revealing the key."""
 
 
 def signer(options: JwtOptions, clock: WallClock) -> JwtSigner:
-    """Raises TokenKeyError."""
+    """Load the keys in `options` and return the JWT signer. Raises TokenKeyError."""
     private_key = public_key = None
     if options.method.startswith(SECRET_METHODS):
         assert options.private_key is not None  # the options demand it

@@ -1,11 +1,11 @@
-"""What `--auth-token` says: `simple`, or `jwt,OPTION=VALUE,...` (etcd: server/auth).
+"""Parses `--auth-token`: `simple`, or `jwt,OPTION=VALUE,...` (etcd: server/auth).
 
-    pub-key=FILE      PEM: a key, or a certificate; enough to recognise tokens
-    priv-key=FILE     PEM, or for HS... the secret itself; to give them out as well
-    sign-method=NAME  RS256 and the like; there is no default
-    ttl=TIME          how long a token is good; 5m by default
+    pub-key=FILE      a PEM key or certificate; enough to verify tokens
+    priv-key=FILE     a PEM key, or for HS... the secret itself; needed to issue tokens
+    sign-method=NAME  such as RS256; there is no default
+    ttl=TIME          how long a token is valid; 5m by default
 
-Pure: `token_keys` reads the files. Stricter than etcd, which lets an unknown option pass.
+No I/O: `token_keys` reads the files. Unlike in etcd, unknown options are errors.
 """
 
 from dataclasses import dataclass
@@ -18,29 +18,29 @@ FLAG = "auth-token"
 SIMPLE = "simple"
 JWT = "jwt"
 SECRET_METHODS = "HS"
-"""What the names of methods begin with whose one key is a secret."""
+"""The name prefix of the signing methods that use one shared secret (HMAC)."""
 METHODS = (
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512",
     "HS256", "HS384", "HS512", "EdDSA",
 )  # fmt: skip
-"""`none`, which is no signature, is not among them."""
+"""The allowed JWT signing methods. `none`, which means no signature, is not allowed."""
 OPTIONS = ("pub-key", "priv-key", "sign-method", "ttl")
 DEFAULT_TTL = "5m"
 
 
 @dataclass(frozen=True, slots=True)
 class JwtOptions:
-    """At least one of the keys is there."""
+    """The options of `--auth-token=jwt`. At least one of the two keys is set."""
 
     method: str
     public_key: Path | None
     private_key: Path | None
     ttl: float
-    """Seconds."""
+    """The lifetime of a token, in seconds."""
 
 
 def parse(text: str) -> JwtOptions | None:
-    """None for simple tokens. Raises SettingsError."""
+    """Parse the value of `--auth-token`. Return None for simple tokens. Raises SettingsError."""
     kind, *parts = text.split(",")
     if kind not in (SIMPLE, JWT):
         raise SettingsError(

@@ -13,15 +13,15 @@ STEPS = 100
 FOUND_BY = {
     "commit-without-quorum": None,
     "skip-fsync": None,
-    "hide-damage": "what is on disk stays there",
+    "hide-damage": "durable entries survive a restart",
     "stale-read": "linearizable",
-    "lost-lease": "leases live as long as was said",
-    "serve-the-past": "who begins to serve knows the present",
+    "lost-lease": "leases live for their TTL",
+    "serve-the-past": "a starting member serves no stale data",
     "watch-gap": "watches are complete and in order",
     "vote-twice": None,
     "stale-permission": None,
     "keep-token": "permissions are enforced",
-    "ignore-alarm": "nothing is added without space",
+    "ignore-alarm": "no data is added under NOSPACE",
 }
 """The invariant that must be violated; None where several can be."""
 
