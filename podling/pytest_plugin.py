@@ -7,16 +7,16 @@
         async with podling_namespace.client() as client:
             await client.create(kinds.CONFIG_MAP, {...}, podling_namespace.name)
 
-`podling_cluster` is one cluster for the whole run, or of each worker of pytest-xdist;
+`podling_cluster` is one cluster for the whole run, or one per pytest-xdist worker.
 `podling_namespace` is a new namespace in it. A test that breaks its cluster asks for its own:
 
     @pytest.mark.podling(fresh=True, replicas=3, nodes=2)
 
-One that writes the status of built-in kinds itself, as with envtest, turns controllers off:
+A test that writes the status of built-in kinds itself, as with envtest, turns controllers off:
 
     @pytest.mark.podling(nodes=0, controllers="")  # or "*,-deployment"
 
-A cluster ends with its pytest process, in whatever way that ends.
+A cluster stops when its pytest process ends, however that happens.
 
 This module is imported by every pytest run on a machine that has Podling installed, so it imports
 nothing but pytest until a fixture is used.

@@ -20,7 +20,7 @@ class Abilities:
     """The kernel features that the nodes of this machine can use."""
 
     namespaces: str
-    """How nodes create mount namespaces: `root`, `user` (in a user namespace) or `none`."""
+    """The way nodes create mount namespaces: `root`, `user` (in a user namespace) or `none`."""
     controllers: frozenset[str]
     """The cgroup controllers that the nodes may use."""
     low_ports: bool

@@ -35,7 +35,9 @@ class Clusters:
         """
         size = ClusterSpec(replicas, nodes, **options)
         if size in self._failed:  # the next test need not wait as long to hear the same
-            raise LauncherError(f"it did not start for an earlier test: {self._failed[size]}")
+            raise LauncherError(
+                f"the cluster failed to start for an earlier test: {self._failed[size]}"
+            )
         if size not in self._shared:
             try:
                 self._shared[size] = self._make(size)

@@ -66,7 +66,7 @@ def test_a_volume_is_on_the_machine_of_its_pod(lan: Lan) -> None:
 
     (file,) = second.layout.volumes.rglob("file")
     assert first("podling kubectl logs writer") == file.read_text() == "kept\n"
-    assert "share no folder" in first("podling kubectl describe pvc shared")
+    assert "share no directory" in first("podling kubectl describe pvc shared")
     first("podling kubectl delete pod/writer pvc/local")
     eventually(lambda: not file.parent.exists(), 60, lambda: "the volume to be removed")
 

@@ -48,7 +48,9 @@ async def call(
             method, url, json=body, timeout=limit, allow_redirects=False
         ) as response:
             if not 0 < (response.content_length or 0) <= ANSWER_MAX:
-                raise AgentError(f"machine {machine.name}: its answer has no usable length")
+                raise AgentError(
+                    f"machine {machine.name}: its response has no valid Content-Length"
+                )
             content = await response.read()
         if not response.ok:
             refusal = msgspec.json.decode(content, type=dict[str, str])

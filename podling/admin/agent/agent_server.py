@@ -129,7 +129,7 @@ class AgentServer:
         if self._reporter.is_revoked(groups):
             raise PermissionError("this machine was removed from the cluster")
         if groups.isdisjoint(allowed):
-            raise PermissionError(f"this takes a certificate of {' or '.join(allowed)}")
+            raise PermissionError(f"this requires a certificate of {' or '.join(allowed)}")
         self._server.anonymous.authenticated(request)
         return groups
 

@@ -26,7 +26,9 @@ class RemoteVolumes(VolumeFolders):
     async def make(self, csi: Object) -> None:
         if csi["driver"] == own_volumes.SHARED:
             if not self._shared:
-                raise OSError("the machines share no folder: see --shared-volumes of `podling up`")
+                raise OSError(
+                    "the machines share no directory: see --shared-volumes of `podling up`"
+                )
             await super().make(csi)
         elif machine := self._machine(csi):
             await self._call(machine, "PUT", csi)

@@ -83,7 +83,7 @@ def save(
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
     if cluster.etcd_servers:
-        raise BackupError(f"the cluster is in an etcd: back up that, and {layout.pki}")
+        raise BackupError(f"the cluster uses an external etcd: back up that etcd, and {layout.pki}")
     old = outdated.find(layout, cluster).restart
     if any(each.name in old and store_of(each.name) not in old for each in cluster.replicas):
         raise BackupError(
@@ -139,8 +139,8 @@ def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
     except (OfflineError, DataDirectoryError) as error:
         raise BackupError(f"cannot read the store: {error}") from None
     raise BackupError(
-        "there is no quorum, so this machine's data may be out of date; to save them all the "
-        "same, run `podling down` first"
+        "there is no quorum, so this machine's data may be out of date; to save it anyway, run "
+        "`podling down` first"
     )
 
 

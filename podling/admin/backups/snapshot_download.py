@@ -65,14 +65,16 @@ async def download(disk: Disk, endpoint: Endpoint, path: Path, timeout: float) -
         writer.finish()
     except grpc.aio.AioRpcError as error:
         raise DownloadError(
-            f"{endpoint.address} did not give its state: {error.details() or error.code().name}"
+            f"{endpoint.address} did not send its snapshot: {error.details() or error.code().name}"
         ) from error
     except TimeoutError as error:
         raise DownloadError(
             f"{endpoint.address} did not answer within {timeout:g} s; is it a member's client URL?"
         ) from error
     except OfflineError as error:
-        raise DownloadError(f"what {endpoint.address} sent is not whole: {error}") from error
+        raise DownloadError(
+            f"the snapshot from {endpoint.address} is incomplete: {error}"
+        ) from error
     finally:
         writer.abandon()
     return writer.size

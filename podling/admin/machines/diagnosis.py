@@ -52,7 +52,10 @@ def problems(
     served = any(report.serving for report in reports.values())
     if not served:
         replicas = sum(each.machine.has_replica for each in states)
-        yield f"no API server has a quorum: {replicas // 2 + 1} of {replicas} replicas must meet"
+        yield (
+            f"no API server has a quorum: {replicas // 2 + 1} of {replicas} replicas must reach "
+            "each other"
+        )
         yield "if they are lost for good: `podling down` and `podling backup` here, then restore it"
     for state in states:
         name, report = state.machine.name, state.report

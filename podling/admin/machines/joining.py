@@ -94,7 +94,8 @@ def join(
             _check_path(probe, cluster, other)
         else:
             say(
-                f"warning: {other.name} is down or still starting, so the way to it was not checked"
+                f"warning: {other.name} is down or still starting, so the connection to it was not "
+                "checked"
             )
 
     say(f"joining as {machine.name} at {machine.address}")

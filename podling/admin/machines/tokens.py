@@ -38,7 +38,7 @@ class Token:
     def parse(cls, text: str) -> Self:
         """Parse `ID.SECRET.PIN`. Raises MachineError."""
         if not re.fullmatch(r"[a-z0-9]{6}\.[a-z0-9]{16}\.[a-f0-9]{32}", text):
-            raise MachineError(f"--token is not a whole token (ID.SECRET.PIN); {REMEDY}")
+            raise MachineError(f"--token is not a complete token (ID.SECRET.PIN); {REMEDY}")
         return cls(*text.split("."))
 
     @property

@@ -13,7 +13,7 @@ FIRST_DELAY, DELAY_MAX = 0.5, 30.0
 HEALTHY_SECONDS = 60.0
 """After a process has run for this many seconds, its restart delay is reset."""
 SETTLE_SECONDS = 1.0
-"""How long a process must have run before those that depend on it are restarted."""
+"""Seconds that a process must have run before the processes that depend on it are restarted."""
 
 
 class Restarts:

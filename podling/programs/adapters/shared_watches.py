@@ -137,7 +137,7 @@ class SharedWatches(Client):
             async with aclosing(_events(call)) as events:
                 yield events
         except TimeoutError:
-            raise TransportError("no API server has taken the watch in time") from None
+            raise TransportError("no API server accepted the watch in time") from None
         finally:
             call.cancel()
 

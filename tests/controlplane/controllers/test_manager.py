@@ -31,7 +31,7 @@ async def test_what_happened_between_two_terms_is_made_up_for() -> None:
 
 
 async def test_a_range_that_cannot_be_cut_is_refused_before_anything_runs() -> None:
-    with pytest.raises(ValueError, match="no parts"):
+    with pytest.raises(ValueError, match="cannot be divided"):
         async with running(ControllerConfig(cluster_cidr="127.9.64.0/28")):
             raise AssertionError("it runs")
     assert CONFIG.node_cidr_mask_size == 24

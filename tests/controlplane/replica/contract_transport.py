@@ -144,7 +144,7 @@ class TransportContract:
         assert await one.query(2, b"name", 10) == b"NAME"
         with pytest.raises(QueryFailed, match="no answer"):
             await one.query(2, b"secret", 10)
-        with pytest.raises(QueryFailed, match="no way to it"):
+        with pytest.raises(QueryFailed, match="no link to that member"):
             await one.query(3, b"name", 10)
 
     async def test_sending_to_an_unknown_peer_does_no_harm(self, one: Transport) -> None:

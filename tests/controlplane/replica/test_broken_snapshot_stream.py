@@ -127,6 +127,6 @@ async def test_the_stream_goes_on_where_it_broke(
         assert group.ledgers[away].restored >= 1
     finally:
         await group.stop()
-    began = [int(each) for each in re.findall(r"goes on at byte (\d+)", caplog.text)]
+    began = [int(each) for each in re.findall(r"from byte (\d+)", caplog.text)]
     assert began
     assert began[-1] > MEGABYTE

@@ -56,4 +56,4 @@ async def test_a_peer_that_stays_away_is_complained_about_once(
     await one.start(recorder)
     await until(lambda: len(recorder.lost) > 4, "more attempts than that")
     await one.stop()
-    assert lines(said, "no way to replica-2", "WARNING") == 1
+    assert lines(said, "cannot reach replica-2", "WARNING") == 1

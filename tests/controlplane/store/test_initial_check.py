@@ -112,7 +112,7 @@ async def test_what_a_member_does_not_know_it_does_not_answer(members: Members) 
     for question, words in ((b"\xff", "DecodeError|parsing"), (b"\x08\x63", "future revision")):
         with pytest.raises(QueryFailed, match=words):
             await query(two.replica.member_id, question, 10)
-    with pytest.raises(QueryFailed, match="no way to it"):
+    with pytest.raises(QueryFailed, match="no link to that member"):
         await query(99, b"", 10)
 
 

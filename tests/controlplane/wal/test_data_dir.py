@@ -211,7 +211,7 @@ def test_a_snapshot_that_was_received_voids_the_log_also_if_nothing_said_so_in_t
     recovered = data_dir.recover(FIRST)
     assert indexes(recovered) == []
     assert recovered.stored.hard_state == HardState(2, 0, 5)
-    assert "the log is void" in caplog.text
+    assert "discarding the log" in caplog.text
     write_entries(recovered, 6, 7, term=2)
 
     again = data_dir.recover(FIRST)

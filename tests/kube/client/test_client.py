@@ -115,7 +115,7 @@ async def test_whatever_is_no_success_is_an_api_error(
 
 @pytest.mark.parametrize("body", [b"<html>", b"[]"])
 async def test_a_success_that_is_no_object_is_a_broken_answer(body: bytes) -> None:
-    with pytest.raises(TransportError, match="the answer is not"):
+    with pytest.raises(TransportError, match="the response is not"):
         await client(Recording(200, body)).get(kinds.POD, "x", "y")
 
 

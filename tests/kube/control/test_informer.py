@@ -285,7 +285,7 @@ async def test_an_outage_is_said_once_and_its_end_too(
         await told.until_equal(client)
     texts = [record.getMessage() for record in caplog.records]
     assert len([text for text in texts if "cannot watch configmaps" in text]) == 1
-    assert [text for text in texts if "following configmaps" in text]
+    assert [text for text in texts if "resumed watching configmaps" in text]
 
 
 async def test_a_relist_overtakes_a_watch_that_lags(

@@ -139,7 +139,7 @@ def test_without_a_reason_the_code_decides() -> None:
     assert type(ApiError.from_status({"code": 404})) is errors.NotFound
     assert type(ApiError.from_status({"code": 409})) is errors.Conflict
     assert type(ApiError.from_status({"code": 410})) is errors.Expired
-    assert ApiError.from_status({"code": 409}).message == "the server answered with status 409"
+    assert ApiError.from_status({"code": 409}).message == "the server responded with status 409"
 
 
 def test_an_unknown_reason_is_kept() -> None:

@@ -68,7 +68,7 @@ def test_inspect_ends_with_an_error_if_no_member_would_start(directory: Path) ->
         (["recover", "nowhere"], "is not the data directory of a member"),
         (["snapshot", "status", "nowhere"], "does not exist"),
         (["snapshot", "save", "f", "--endpoints", "a:1,b:1"], "to one selected node, not multiple"),
-        (["snapshot", "save", "f", "--user", "root:"], "did not give its state"),
+        (["snapshot", "save", "f", "--user", "root:"], "did not send its snapshot"),
     ],
 )
 def test_bad_input_is_reported_in_a_line(

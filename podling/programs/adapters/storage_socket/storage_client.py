@@ -297,7 +297,7 @@ class SocketWatch:
 
     async def request_progress(self) -> None:
         if self._writer.is_closing():
-            raise Unavailable("the watch is over")
+            raise Unavailable("the watch has ended")
         self._send(Kind.REQUEST_PROGRESS, ())
 
     async def close(self) -> None:

@@ -60,7 +60,7 @@ def _make(settings: ApiServerSettings, clock: WallClock) -> Files:
         folder / "ca.crt",
         folder / "ca.key",
         clock,
-        "remove the folder, and all of it is made again",
+        "remove the directory to have all of it generated again",
     )
     service = str(ipaddress.ip_network(settings.service_range)[1])
     addresses = {settings.advertise_address, settings.bind_address, LOOPBACK, service}
@@ -93,4 +93,4 @@ def _write_kubeconfig(settings: ApiServerSettings) -> None:
     access = kubeconfigs.Access.embedded(*(file.read_bytes() for file in files))
     path = settings.cert_dir / "kubeconfig"
     kubeconfigs.write(path, f"https://{host}:{settings.port}", access)
-    log.info("kubectl --kubeconfig %s asks this server as administrator", path)
+    log.info("kubectl --kubeconfig %s connects to this server as administrator", path)

@@ -90,7 +90,7 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         raise SettingsError("--etcd-servers must all be https, or all http")
     _check_address("bind-address", flags.bind_address)
     if not 0 < flags.secure_port <= PORT_MAX:
-        raise SettingsError(f"--secure-port: {flags.secure_port} is no port")
+        raise SettingsError(f"--secure-port: {flags.secure_port} is not a valid port")
     _check_range("service-cluster-ip-range", flags.service_cluster_ip_range)
     flags.authentication.check()
     return ApiServerSettings(
@@ -131,8 +131,8 @@ def _serving(flags: ApiServerFlags) -> Files:
     )
     if pair[0] and not flags.client_ca_file:
         raise SettingsError(
-            "--tls-cert-file needs --client-ca-file beside it, to verify the certificates of "
-            "clients; or leave both out, and they are made"
+            "--tls-cert-file needs --client-ca-file to verify the certificates of clients; omit "
+            "both to have them generated"
         )
     return Files(*pair, flag_values.path(flags.client_ca_file))
 
@@ -146,7 +146,7 @@ def _kubelet_client(flags: ApiServerFlags) -> Files | None:
         return None
     if not flags.kubelet_certificate_authority:
         raise SettingsError(
-            "--kubelet-client-certificate needs --kubelet-certificate-authority beside it"
+            "--kubelet-client-certificate needs --kubelet-certificate-authority too"
         )
     return Files(*pair, flag_values.path(flags.kubelet_certificate_authority))
 

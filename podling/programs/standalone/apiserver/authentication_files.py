@@ -39,7 +39,7 @@ def _service_accounts(flags: AuthenticationFlags, cert_dir: Path) -> ServiceAcco
     try:
         TokenKeys(signing, keys)
     except (TypeError, ValueError) as error:
-        raise CredentialsError(f"a key of service accounts cannot be used: {error}") from None
+        raise CredentialsError(f"a service account key cannot be used: {error}") from None
     return ServiceAccountConfig(
         signing,
         keys,

@@ -51,7 +51,7 @@ def settings(layout: Layout, flags: Flags, clock: WallClock) -> tuple[KubeletCon
     except KubeconfigError as error:
         raise SettingsError(str(error)) from None
     if not access.ca and flags["client_ca_file"] is None:
-        raise SettingsError("--client-ca-file is needed, since the kubeconfig names no authority")
+        raise SettingsError("--client-ca-file is needed, since the kubeconfig has no CA")
     config = _config(flags, access.server)
     if local:
         config = _in_local_cluster(config, layout)

@@ -61,7 +61,7 @@ def read(path: Path) -> tuple[StoreFlags, set[str]]:
         if flag is None:
             raise ConfigFileError(f"{path}: {_unknown(place, places)}")
         if flag.name in values:
-            raise ConfigFileError(f"{path}: {_shown(place)} is there twice, by two names")
+            raise ConfigFileError(f"{path}: {_shown(place)} is set twice, under two names")
         if value is not None:
             values[flag.name] = _checked(path, place, flag, value)
     return StoreFlags(**values), set(values)
@@ -103,7 +103,7 @@ def _checked(path: Path, place: Place, flag: "Field[Any]", value: Any) -> Any:
     if flag.name in LISTS and isinstance(value, list):
         if all(isinstance(each, str) for each in value):
             return ",".join(value)
-        raise ConfigFileError(f"{path}: {_shown(place)} must be a list of texts")
+        raise ConfigFileError(f"{path}: {_shown(place)} must be a list of strings")
     kind, words = KINDS[type(flag.default)]
     if type(value) is not kind:
         raise ConfigFileError(f"{path}: {_shown(place)} must be {words}")
@@ -117,7 +117,7 @@ def _unknown(place: Place, places: Mapping[Place, object]) -> str:
         if (section, place[1].removeprefix("peer-")) in places
     ]
     if not place[0] and elsewhere:
-        return f"{place[1]} belongs into the section {' or '.join(elsewhere)}"
+        return f"{place[1]} belongs in the section {' or '.join(elsewhere)}"
     return f"there is no flag {_shown(place)} here"
 
 

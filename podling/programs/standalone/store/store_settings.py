@@ -109,7 +109,7 @@ def settings(flags: StoreFlags, given: Collection[str]) -> StoreSettings:
     _check_numbers(flags)
     if flags.force_new_cluster:
         raise SettingsError(
-            "--force-new-cluster is not a way to start: stop this member and run "
+            "--force-new-cluster is not supported at startup: stop this member and run "
             "`podling store recover --force-new-cluster DIR`, which shows what it will do first"
         )
     name = flags.name.strip()
@@ -171,8 +171,8 @@ def _check_numbers(flags: StoreFlags) -> None:
             raise SettingsError(f"--{flag.replace('_', '-')} must be more than 0")
     if flags.max_request_bytes > REQUEST_BYTES_MAX:
         raise SettingsError(
-            f"--max-request-bytes={flags.max_request_bytes} is too much: at most "
-            f"{REQUEST_BYTES_MAX}, what members can send each other in one message"
+            f"--max-request-bytes={flags.max_request_bytes} is too large: at most "
+            f"{REQUEST_BYTES_MAX}, so that a request fits into one peer message"
         )
     if flags.logger not in LOGGERS:
         raise SettingsError(f"--logger: {flags.logger!r} is not one of {', '.join(LOGGERS)}")
@@ -369,8 +369,8 @@ def _without_effect(flags: StoreFlags, given: Collection[str]) -> list[str]:
 
 def _warnings(clients: tuple[Url, ...], peers: tuple[Url, ...]) -> list[str]:
     return [
-        f"{who} are served in the clear at {url.text}: anyone who can reach it can read and write "
-        "all; use https"
+        f"{who} are served without TLS at {url.text}: anyone who can reach it can read and write "
+        "everything; use https"
         for who, urls in (("clients", clients), ("members", peers))
         for url in urls
         if not url.secure and not url.is_loopback
@@ -385,6 +385,6 @@ def _token_warnings(flags: StoreFlags, tls: TlsSettings | None) -> list[str]:
     ):
         return []
     return [
-        "--peer-auto-tls accepts as a member anyone who knows --initial-cluster-token, and the "
-        "one of this cluster is the one that all have who give none: choose one, and keep it secret"
+        "--peer-auto-tls accepts as a member anyone who knows --initial-cluster-token, and this "
+        "cluster uses the default token: choose your own, and keep it secret"
     ]

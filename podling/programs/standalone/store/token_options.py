@@ -44,7 +44,7 @@ def parse(text: str) -> JwtOptions | None:
     kind, *parts = text.split(",")
     if kind not in (SIMPLE, JWT):
         raise SettingsError(
-            f"--{FLAG}: {kind!r} is not a kind of tokens: write {SIMPLE}, or "
+            f"--{FLAG}: {kind!r} is not a token type: write {SIMPLE}, or "
             f"{JWT},priv-key=FILE,sign-method=RS256"
         )
     if kind == SIMPLE and parts:

@@ -179,5 +179,5 @@ def test_a_node_gets_the_network_of_its_number(
 
 
 def test_a_range_must_have_parts() -> None:
-    with pytest.raises(ValueError, match="no parts"):
+    with pytest.raises(ValueError, match="cannot be divided"):
         Range("127.5.64.0/26", 24)

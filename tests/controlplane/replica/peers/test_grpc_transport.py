@@ -120,14 +120,14 @@ async def test_a_certificate_of_another_authority_is_refused(
     peers: Peers, two: GrpcTransport, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     stranger = Peers.create(tmp_path / "other", size=2).issue("replica-1")
-    await refusal(peers.make(1, stranger), two, caplog, "no way to replica-2")
+    await refusal(peers.make(1, stranger), two, caplog, "cannot reach replica-2")
 
 
 @pytest.mark.usefixtures("worried")
 async def test_a_caller_without_a_certificate_is_refused(
     peers: Peers, two: GrpcTransport, caplog: pytest.LogCaptureFixture
 ) -> None:
-    await refusal(peers.make(1, None), two, caplog, "no way to replica-2")
+    await refusal(peers.make(1, None), two, caplog, "cannot reach replica-2")
 
 
 async def test_another_cluster_is_refused(
@@ -152,7 +152,7 @@ async def test_a_server_of_another_name_is_not_talked_to(
 ) -> None:
     """A server that listens at a peer's address must have the peer's certificate."""
     impostor = peers.make(2, peers.issue("somebody"))
-    await refusal(one, impostor, caplog, "no way to replica-2")
+    await refusal(one, impostor, caplog, "cannot reach replica-2")
 
 
 async def test_an_address_in_use_is_named(peers: Peers, one: GrpcTransport) -> None:

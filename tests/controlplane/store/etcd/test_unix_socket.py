@@ -100,8 +100,8 @@ def test_one_whose_process_is_too_busy_to_answer_is_refused(tmp_path: Path) -> N
 async def test_what_is_no_place_for_a_socket_is_refused(members: Members, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("precious")
     for place, words in (
-        (tmp_path / "file", "no socket"),
-        (tmp_path, "no socket"),
+        (tmp_path / "file", "not a socket"),
+        (tmp_path, "not a socket"),
         (tmp_path / "none" / "s", "No such file or directory"),
         (tmp_path / "file" / "s", "Not a directory"),
         (tmp_path / ("s" * 108), "too long"),

@@ -180,7 +180,7 @@ HARMS: dict[Callable[[Path], None], tuple[bool, str]] = {
     identity_missing: (False, "it is missing"),
     identity_newer: (False, "it was written by a newer version; upgrade this one"),
     identity_of_another: (False, "the log belongs to member a of cluster c1, not to member b"),
-    voided_by_a_snapshot: (True, "it does not go on from the snapshot at entry 50"),
+    voided_by_a_snapshot: (True, "it does not continue from the snapshot at entry 50"),
     record_of_a_newer_format: (False, "if a newer version wrote it, upgrade this one"),
 }
 

@@ -71,7 +71,7 @@ async def test_a_user_that_cannot_log_in_is_reported(members: Members, tmp_path:
 
 async def test_no_member_answers(tmp_path: Path) -> None:
     (port,) = free_ports(1)
-    with pytest.raises(DownloadError, match=f"127.0.0.1:{port} did not give its state"):
+    with pytest.raises(DownloadError, match=f"127.0.0.1:{port} did not send its snapshot"):
         await snapshot_download.download(
             DISK, Endpoint(f"127.0.0.1:{port}", secure=False), tmp_path / "saved", 5
         )

@@ -35,7 +35,10 @@ def states(**changes: dict[str, Any] | None) -> list[MachineState]:
         ({"b": {"store": "down"}}, ["its store does not answer"]),
         ({"b": {"store": "down", "stopped": ("replica-b-store",)}}, ["replica-b-store stopped"]),
         ({"n": {"serving": ()}}, ["n reaches no API server"]),
-        ({name: {"serving": ()} for name in "abcn"}, ["2 of 3 replicas must meet", "restore"]),
+        (
+            {name: {"serving": ()} for name in "abcn"},
+            ["2 of 3 replicas must reach each other", "restore"],
+        ),
         ({"a": {"links": {"b": Link(error="timed out")}}}, ["a cannot reach b (timed out)"]),
         ({"a": {"links": {"b": Link(closed_ports=(2380,))}}}, ["reach TCP port 2380 of b"]),
         (

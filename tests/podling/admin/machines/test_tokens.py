@@ -33,5 +33,5 @@ def test_a_join_that_is_repeated_uses_the_token_once() -> None:
 
 
 def test_a_token_that_was_cut_short_is_refused() -> None:
-    with pytest.raises(MachineError, match="not a whole token"):
+    with pytest.raises(MachineError, match="not a complete token"):
         Token.parse(str(TOKEN)[:-1])

@@ -38,8 +38,8 @@ def test_files_are_read(tmp_path: Path) -> None:
     [
         ({"token_auth_file": "missing"}, "--token-auth-file: .*No such file"),
         ({"token_auth_file": "odd"}, "odd: line 1 must have at least 3 columns"),
-        ({"service_account_signing_key_file": "odd"}, "a key of service accounts cannot be used"),
-        ({"service_account_key_file": ["odd"]}, "a key of service accounts cannot be used"),
+        ({"service_account_signing_key_file": "odd"}, "a service account key cannot be used"),
+        ({"service_account_key_file": ["odd"]}, "a service account key cannot be used"),
     ],
 )
 def test_files_that_cannot_be_used(

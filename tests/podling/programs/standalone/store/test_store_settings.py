@@ -82,7 +82,7 @@ def test_a_cluster_goes_over_to_tls_url_by_url() -> None:
     going = checked(**both)
     assert [url.secure for url in going.listen_peers] == [False, True]
     assert going.peer_tls is not None
-    assert "members are served in the clear at http://10.0.0.1:2379" in going.warnings[0]
+    assert "members are served without TLS at http://10.0.0.1:2379" in going.warnings[0]
 
 
 def test_the_check_at_the_start_is_a_flag_or_a_feature_gate() -> None:
@@ -103,7 +103,7 @@ def test_serving_others_in_the_clear_is_warned_of() -> None:
         listen_client_urls="http://0.0.0.0:2379", advertise_client_urls="http://10.0.0.1:2379"
     )
     (warning,) = open_to_all.warnings
-    assert "in the clear at http://0.0.0.0:2379" in warning
+    assert "without TLS at http://0.0.0.0:2379" in warning
 
 
 def test_a_token_that_all_know_is_warned_of() -> None:
@@ -112,7 +112,7 @@ def test_a_token_that_all_know_is_warned_of() -> None:
         "initial_advertise_peer_urls": "https://10.0.0.1:2380",
     }
     (warning,) = checked(peer_auto_tls=True, **urls).warnings
-    assert "choose one, and keep it secret" in warning
+    assert "choose your own, and keep it secret" in warning
     assert not checked(peer_auto_tls=True, initial_cluster_token="ours", **urls).warnings
 
 
@@ -150,7 +150,7 @@ def test_flags_that_scripts_give_by_habit_are_taken_and_said_to_have_no_effect()
         ({"heartbeat_interval": 0}, "--heartbeat-interval must be more than 0"),
         ({"snapshot_count": -1}, "--snapshot-count must be more than 0"),
         ({"max_txn_ops": 0}, "--max-txn-ops must be more than 0"),
-        ({"max_request_bytes": 64 * 1024**2}, "--max-request-bytes=67108864 is too much"),
+        ({"max_request_bytes": 64 * 1024**2}, "--max-request-bytes=67108864 is too large"),
         ({"watch_progress_notify_interval": "soon"}, "'soon' is not a duration"),
         ({"logger": "mine"}, "--logger: 'mine' is not one of zap, capnslog"),
         ({"log_outputs": ","}, "--log-outputs: there must be at least one"),

@@ -24,8 +24,8 @@ def test_what_is_not_specified_is_etcds_default() -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("", "'' is not a kind of tokens"),
-        ("JWT", "'JWT' is not a kind of tokens"),
+        ("", "'' is not a token type"),
+        ("JWT", "'JWT' is not a token type"),
         ("simple,ttl=5m", "simple takes no options, such as 'ttl=5m'"),
         ("jwt", "sign-method is missing; it must be one of RS256"),
         ("jwt,priv-key=k", "sign-method is missing"),
