@@ -120,7 +120,8 @@ class AnonymousPeer(asyncio.Protocol):
         if self._body is None or self._body.is_eof():
             self._head += len(data)
         self.protocol.data_received(data)
-        # The library stops reading when it has much of a body whose request is yet to be served.
+        # aiohttp pauses reading once it has buffered much of a body whose request is not served
+        # yet.
         if self._head > HEAD_MAX and self._transport.is_reading():
             self.abort()
         self._peers.charge(self, len(data))
@@ -131,7 +132,7 @@ class AnonymousPeer(asyncio.Protocol):
     def pause_writing(self) -> None:
         assert self._transport is not None
         self.protocol.pause_writing()
-        # Not now: this is called from within a write, which does not expect an abort.
+        # Deferred, because this is called from within a write, which does not expect an abort.
         unsent = self._transport.get_write_buffer_size()
         asyncio.get_running_loop().call_soon(self._peers.charge, self, unsent)
 

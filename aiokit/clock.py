@@ -31,7 +31,7 @@ def next_beat(now: float, interval: float) -> float:
     return (now // interval + 1) * interval
 
 
-#: Returns seconds from no particular moment on; only differences mean something.
+#: Returns seconds from an arbitrary origin, so only differences are meaningful.
 Stopwatch = Callable[[], float]
 
 

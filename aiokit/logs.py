@@ -106,7 +106,7 @@ def configure(
 def _without_traceback(record: logging.LogRecord) -> bool:
     """Log malformed HTTP, such as gRPC sent to an HTTP port, as a warning without a traceback."""
     error = record.exc_info[1] if record.exc_info else None
-    # By its name: most processes that log have no need to import aiohttp.
+    # Compare by module name, because most processes that log do not need to import aiohttp.
     if type(error).__module__ == _HTTP_ERRORS:
         record.msg, record.args, record.exc_info = f"{record.getMessage()}: {error}", (), None
         record.levelno, record.levelname = logging.WARNING, "WARNING"

@@ -8,7 +8,7 @@ whatever kernel it runs on. Every function raises OSError with the kernel's errn
 import ctypes
 import os
 
-# The same on every architecture.
+# These system call numbers are the same on every architecture.
 _NUMBERS = {"pidfd_send_signal": 424, "pidfd_open": 434, "pidfd_getfd": 438}
 
 _syscall = ctypes.CDLL(None, use_errno=True).syscall

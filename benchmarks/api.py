@@ -124,7 +124,7 @@ class Result:
     """The servers' CPU seconds per request, minus their idle usage."""
 
 
-#: Target, kind of request -> a result for each round.
+#: Target -> kind of request -> one result per round.
 Results = dict[str, dict[str, list[Result]]]
 
 

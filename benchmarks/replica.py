@@ -159,7 +159,7 @@ async def lead(folder: Path, members: dict[int, Member], options: argparse.Names
 async def follow(folder: Path, members: dict[int, Member], number: int) -> None:
     replica = make_replica(folder, members, number)
     await replica.start()
-    # Until the benchmark closes our standard input.
+    # Run until the benchmark closes our standard input.
     await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
     await replica.stop()
 

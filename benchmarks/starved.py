@@ -138,7 +138,8 @@ def main() -> None:
     ):
         for members in clusters.values():
             members.leader()
-            # A process that starts among the others takes a minute, and is no part of this.
+            # Wait for startup first: next to the busy loops it would take a minute, and it is not
+            # measured.
             for endpoint in members.endpoints:
                 revision(endpoint)
         with starved(options.spinning):

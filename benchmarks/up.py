@@ -34,7 +34,7 @@ class Stopwatch:
         """Only commands with the same `surroundings` value share a warm fork server."""
         self._command = [str(Path(sys.executable).with_name("podling")), "--dir", str(folder)]
         self._environment = os.environ | {"LC_BENCHMARK": surroundings}
-        # Set in some images; it would have every command compiled again each time.
+        # Some images set this, which would make every command recompile its modules.
         self._environment.pop("PYTHONDONTWRITEBYTECODE", None)
 
     def __call__(self, *arguments: str) -> float:

@@ -21,7 +21,7 @@ Descriptions = Mapping[str, Mapping[str, Any]]
 
 def load() -> Descriptions:
     """Return the descriptions of the newest installed version; empty if the package is missing."""
-    # Finding a package, other than importing it, runs none of its code.
+    # Finding a package, unlike importing it, runs none of its code.
     found = importlib.util.find_spec(PACKAGE)
     folders = (found and found.submodule_search_locations) or ()
     files = [file for folder in folders for file in Path(folder).glob(_FILES)]

@@ -11,8 +11,8 @@ from podling.aiokit.low_ports import actual_port, is_cluster_loopback
 #: An IP address and a port.
 Address = tuple[str, int]
 
-#: Socket type, client's IP, endpoint's IP -> a socket from which the endpoint sees the client's
-#: address; None: an ordinary one is used. May raise OSError.
+#: Given the socket type, the client's IP and the endpoint's IP, returns a socket from which the
+#: endpoint sees the client's address, or None to use an ordinary one. May raise OSError.
 SourceSockets = Callable[[int, str, str], socket.socket | None]
 
 #: Address, port, and TCP or UDP -> the port at which this machine reaches that endpoint instead.

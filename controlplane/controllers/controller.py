@@ -91,7 +91,7 @@ class Controller(ABC):
 
     async def start(self) -> None:
         enqueue = self._reconciler.enqueue
-        # Before anything is enqueued for it.
+        # Subscribe before any key is enqueued.
         for informer, subscriber in self._observed:
             await self._subscriptions.add(informer, subscriber)
         for informer, relate in self._relations:

@@ -160,7 +160,8 @@ class ControllerManager:
         self._provider = provider
         self._context = context
         self._enabled = selection.enabled(config.controllers)
-        # A range that cannot be cut is found out at once, rather than by the first leader.
+        # Fail at startup if the range cannot be divided, instead of when the first leader is
+        # elected.
         self._range = Range(config.cluster_cidr, config.node_cidr_mask_size)
         self._served = ServedKinds(context, kinds.STORED, config.discovery_period)
 
@@ -212,8 +213,9 @@ class ControllerManager:
             self._storage,
             self._housekeeping,
         )
-        # Not selectable: no node becomes Ready without its range of addresses.
-        # Without any other controller it waits for a real node, and so leaves a test's Nodes alone.
+        # This controller cannot be disabled, because no node becomes Ready without a pod CIDR. If
+        # no other controller is enabled it waits for a real node, so it leaves a test's Nodes
+        # alone.
         ipam = NodeIpamController(self._context.named("cidrAllocator"), self._range)
         found: list[Component] = [ipam if self._enabled else AfterFirstKubelet(self._context, ipam)]
         if self._provider and (config := self._config.node_autoscaler):
@@ -293,7 +295,7 @@ class ControllerManager:
         config, pod_gc = self._config, "pod-garbage-collector"
         yield pod_gc, PodGcController(context, workers, config.missing_node_quarantine)
         yield pod_gc, FinishedPodsController(context, config.terminated_pod_gc_threshold)
-        # These begin to follow every kind there is, and wait until they have.
+        # These controllers start informers for every served kind and wait until they have synced.
         yield "resourcequota", ResourceQuotaController(context, workers, self._served)
         yield "namespace", NamespaceController(context, workers, self._served)
         collector = context.named("garbage-collector-controller")

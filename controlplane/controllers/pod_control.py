@@ -82,7 +82,8 @@ class PodControl:
         except FAILURES as error:
             if _is_namespace_terminating(error):
                 return  # the owner will follow
-            # Each attempt is for another name; as one Event, which counts, it is for its prefix.
+            # Each attempt has another name. Use the name prefix, so that all attempts count as one
+            # Event.
             text = str(error).replace(name, meta.metadata(pod).get("generateName") or name)
             self._record(owner, name, WARNING, "FailedCreate", self._texts.not_created, text)
             raise

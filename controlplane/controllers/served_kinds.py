@@ -115,7 +115,7 @@ class ServedKinds:
             found = await served_kinds(self._context.client)
         finally:
             unsubscribe()
-        # The answer may be older than what changed while it was under way.
+        # The discovery response may be older than the changes that arrived while it was in flight.
         for name in changed:
             self._changed.put_nowait(name)
         await self._announce(self._replace(one.kind for one in found if one.verbs >= NEEDED_VERBS))

@@ -20,7 +20,8 @@ def tick(raft: Raft) -> None:
         if raft.can_campaign:
             campaign(raft)
         else:
-            # It hears its leader no more: there may be another, of whom it will hear.
+            # The member no longer hears from its leader. If there is a new one, it will hear from
+            # that.
             raft.become_follower(raft.term)
 
 
@@ -61,7 +62,7 @@ def in_lease(raft: Raft, request: VoteRequest) -> bool:
 def handle_vote_request(raft: Raft, request: VoteRequest) -> None:
     """Grant at most one vote a term, first come first served, to an up-to-date log only."""
     free = raft.vote == request.sender or (raft.vote == NONE and raft.leader == NONE)
-    # A pre-vote gives nothing away, so it depends on the proposed term alone.
+    # A pre-vote commits the voter to nothing, so it depends only on the proposed term.
     free = free or (request.pre and request.term > raft.term)
     granted = free and raft.log.is_up_to_date(request.last_index, request.last_term)
     term = request.term if granted else raft.term
@@ -79,7 +80,7 @@ def handle_vote_response(raft: Raft, response: VoteResponse) -> None:
     if result is VoteResult.LOST:
         raft.become_follower(raft.term)
     elif result is VoteResult.WON and raft.id in raft.votes:
-        # Its own vote is in, so it cannot forget the term and be elected in it a second time.
+        # Its own vote is durable, so it cannot forget the term and be elected in it a second time.
         if response.pre:
             campaign(raft, pre=False)
         else:
@@ -120,7 +121,7 @@ def handle_transfer_request(raft: Raft, request: TransferRequest) -> None:
     if target == raft.id or target not in raft.configuration.voters:
         return
     if raft.transfer_target == NONE:
-        # It has one election timeout to succeed, however often it is requested.
+        # A transfer has one election timeout to succeed, however often it is requested.
         raft.transfer_elapsed = 0
     raft.transfer_target = target
     if raft.progress[target].match_index == raft.log.last_index:

@@ -35,7 +35,7 @@ def flush(raft: Raft) -> None:
     """
     reads = raft.reads
     if reads.confirming:
-        # Fewer may be enough than when the round began.
+        # The quorum may now be smaller than when the round began.
         _answer_if_confirmed(raft)
     if reads.confirming or not reads.waiting or not raft.has_committed_in_term:
         return

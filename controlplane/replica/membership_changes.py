@@ -20,7 +20,7 @@ from podling.controlplane.replica.peers.wire import CHANGES_MEMBERS
 from podling.controlplane.replica.running import Running
 from podling.controlplane.replica.transport import Transport
 
-#: What is to be made of the members; raises MembershipRefused if that cannot be.
+#: Returns the changed membership, or raises MembershipRefused if the change is not allowed.
 Edit = Callable[[Membership], Membership]
 
 

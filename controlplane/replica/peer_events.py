@@ -33,7 +33,7 @@ class PeerEvents:
 
     @property
     def membership(self) -> Membership:
-        # A joining member may be the one whose vote is needed to commit that it does.
+        # A joining member's own vote may be needed to commit the entry that adds it.
         return self._running.roster.newest(self._running.node.configuration)
 
     def received(self, messages: Sequence[Message]) -> None:
@@ -46,7 +46,8 @@ class PeerEvents:
             return
         voters = configuration.voters
         if self._config.member_id in voters:
-            # In turn, so that members which start together do not split the vote.
+            # Members campaign one after another, so that those that start together do not split the
+            # vote.
             rank = sorted(voters).index(self._config.member_id)
             self._campaign_in(rank * self._config.heartbeat_interval / 2)
 
@@ -64,9 +65,9 @@ class PeerEvents:
             return
         self._running.node.campaign_now()
         self._running.driver.wake()
-        # Should the vote have been split after all, or the leader be deposed at once by one who
-        # asked late: again, by rng. Ever more slowly, because the answers may take longer than
-        # this; in the end elections have timers of their own.
+        # Campaign again after a random delay, in case the vote was split or a late candidate
+        # deposed the leader. The delay grows, because responses may take longer than it. Eventually
+        # the normal election timer takes over.
         if self._patience <= self._config.election_timeout:
             self._campaign_in(self._rng.uniform(1, 3) * self._patience)
             self._patience *= PATIENCE_GROWTH
@@ -89,7 +90,7 @@ class PeerEvents:
 
     def removed(self, peer: int) -> None:
         if self._running.roster.removed:
-            # It has seen so itself, and is about to end.
+            # This member has seen its removal itself and is about to exit.
             return
         self._running.changes.report_removed(self._config.member_id)
         self._running.driver.fail(
@@ -118,7 +119,7 @@ class PeerEvents:
         if self._needs(message):
             await self._running.received.receive(message.snapshot, offset, size, chunks)
         self._running.driver.received([message])
-        # Behind the driver's turn, which takes it, or else has no use for it.
+        # Runs after the driver's turn, which either installs the snapshot or has no use for it.
         asyncio.get_running_loop().call_soon(self._running.received.drop_loaded)
 
     def _check_term(self, message: InstallSnapshot) -> None:

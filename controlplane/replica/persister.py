@@ -102,7 +102,7 @@ class Persister:
         state: HardState | None = None
         for ready in batch:
             if ready.snapshot is not None:
-                # Entries before it are void; only the hard state matters.
+                # The snapshot supersedes the earlier entries, so only the hard state is kept.
                 jobs.append(self._writer.reset(ready.hard_state or state, ready.snapshot.index))
                 entries, state = [], None
             if ready.entries:

@@ -45,7 +45,7 @@ def first_configuration(config: ReplicaConfig, *, new: bool) -> Configuration:
         return Configuration()
     if new:
         return configuration_of(Membership(config.members))
-    # Begun by a program that did not write them down: all it knew was the voters.
+    # The log was created by a version that did not record the members and knew only voters.
     return Configuration(frozenset(config.members))
 
 

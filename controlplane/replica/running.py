@@ -199,7 +199,8 @@ class Running:
         finally:
             self.snapshots.saving = False
         if self.node.raft.log.snapshot.index >= point.index:
-            # A leader's has replaced the log meanwhile, and the file of this one perhaps as well.
+            # A leader's snapshot has replaced the log meanwhile, and possibly this snapshot's file
+            # too.
             return
         self.driver.growth.saved(mark, saved.size)
         compact_to = self._compact_to(point)

@@ -53,7 +53,7 @@ class PodConditions:
         patch = plan_patch(pod, *verdict, self._wall_clock())
         if patch is None:
             return DONE
-        # Not over the condition that a binding has written meanwhile.
+        # Do not overwrite the condition that a binding may have written meanwhile.
         patch["metadata"]["resourceVersion"] = meta.resource_version(pod)
         namespace, name = meta.split_key(key)
         try:

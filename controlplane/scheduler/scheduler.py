@@ -191,12 +191,12 @@ class Scheduler:
             return
         known = known or self._cluster.pod(info.key)
         if known is not None and known.uid != info.uid:
-            # A new list shows the successor of a pod, and not its deletion.
+            # After a relist, a new pod of the same name appears without the old pod's deletion.
             self._pod_gone(info.key)
-        # While its binding is under way, what changed counts only if that fails.
+        # While the pod's binding is in flight, the update only matters if the binding fails.
         self._waiting[info.key] = info
         if info.nominated_node and not self._cluster.nominated_node(info.key):
-            # By the scheduler that led before.
+            # The previous leader's scheduler nominated this node.
             self._cluster.nominate(info, info.nominated_node)
         self._pending.add(info.key, info.priority, self._now())
         self._news.set()
@@ -249,12 +249,12 @@ class Scheduler:
             try:
                 self._schedule(pod)
             except Exception as error:
-                # One strange pod must not keep all others waiting.
+                # One malformed pod must not keep all others waiting.
                 log.exception("cannot schedule %s", pod.key)
                 self._pending.failed(pod.key, self._now())
                 self._slots.release()
                 self._refuse(pod, pod_conditions.SCHEDULER_ERROR, f"cannot decide: {error!r}")
-            # A pod that fits nowhere has cost a look at every node.
+            # Yield after an unschedulable pod too, because it required checking every node.
             if number % DECISIONS_IN_A_ROW == 0 or not self._cluster.is_assumed(pod):
                 await asyncio.sleep(0)
 

@@ -102,7 +102,8 @@ class StoreAlarms:
             try:
                 checksum = await checksum_of(self._machine.store, check.hash_revision)
             except errors.FutureRevision:
-                # All that the other has at that revision was applied here, and came to less.
+                # This member has applied all that the peer has at that revision, yet has a lower
+                # revision.
                 checksum = -1
             if checksum != check.hash:
                 log.error(

@@ -98,7 +98,7 @@ class RoleRevokePermissionRequest(NamedTuple):
     range_end: bytes = b""
 
 
-#: What changes users, roles or whether they matter; each is replicated.
+#: The replicated requests that change users, roles, or whether auth is enabled.
 AuthChange = (
     AuthEnableRequest
     | AuthDisableRequest

@@ -67,7 +67,7 @@ class Housekeeping:
         """Free the memory of all compacted history."""
         while self._machine.store.unswept:
             swept = self._machine.store.sweep(SWEEP_SLICE)
-            # A snapshot or hash under way holds everything in place for a while.
+            # A snapshot or hash in progress pins the history, so wait before sweeping again.
             await asyncio.sleep(0 if swept else self._config.housekeeping_interval)
 
     def _leadership_changed(self, leading: bool, term: int) -> None:
@@ -146,5 +146,5 @@ class Housekeeping:
             root = self._machine.auth.root()
             await self._proposer.propose(request, root)
         except errors.StoreError as error:
-            # It comes again while it exists, here or on the next leader.
+            # The lease is reported again for as long as it exists, here or on the next leader.
             log.info("lease %x expired and was not revoked yet: %s", lease_id, error)

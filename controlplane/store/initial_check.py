@@ -59,8 +59,8 @@ class InitialCheck:
 
     async def start(self) -> None:
         """Compare checksums with all peers. Raises InconsistentData if any differs."""
-        # What is on disk may be known to be committed only later. Without a quorum it is compared
-        # as far as it is.
+        # Entries on disk may not be known to be committed yet. Without a quorum, compare the state
+        # that is applied so far.
         with contextlib.suppress(errors.StoreError):
             await self._store.linearize()
         own = await self._store.hash_kv(0)

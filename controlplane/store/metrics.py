@@ -111,7 +111,7 @@ def _gauges(status: StoreStatus) -> list[tuple[str, str, float]]:
     return [
         ("etcd_server_has_leader", "Whether a leader is known.", replica.leader_id != 0),
         ("etcd_server_is_leader", "Whether this member leads.", replica.is_leader),
-        # Gauges at etcd too, whatever their names say.
+        # These are gauges in etcd too, despite their names.
         (
             "etcd_server_proposals_committed_total",
             "Last log entry committed.",
@@ -129,7 +129,7 @@ def _gauges(status: StoreStatus) -> list[tuple[str, str, float]]:
             "Estimated size of all keys and history.",
             status.size,
         ),
-        # Nothing is kept that is not in use: what etcd's alerts call fragmentation is none here.
+        # No unused space is kept, so what etcd's alerts call fragmentation is always zero.
         (
             "etcd_mvcc_db_total_size_in_use_in_bytes",
             "Estimated size in use, equal to the total.",

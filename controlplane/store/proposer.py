@@ -57,7 +57,7 @@ class Proposer:
         if len(command) > self._config.max_request_bytes:
             raise errors.RequestTooLarge
         if user is not None:
-            # The client cannot shorten its identity, so that does not count.
+            # The client cannot shorten its identity, so that does not count toward the size limit.
             command = commands.encode(OnBehalf(user, request))
         if commands.version_of(command) > self._machine.cluster_version:
             await self._capable(commands.version_of(command))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from podling.controlplane.store.key_values import Event, KeyValue
 
-#: As `range_end`: no upper bound.
+#: As a `range_end`, this means that there is no upper bound.
 NO_END = b"\0"
 
 

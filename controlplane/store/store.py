@@ -101,7 +101,7 @@ class Store:
         self._machine = machine
         self._new_id = new_id
         self._tasks = TaskSet(f"{replica.name}/store", fatal)
-        # In the order of their beginning, which is the order in which `stop` ends them.
+        # The open watch streams in creation order, which is the order in which `stop` ends them.
         self._streams: dict[WatchStream, None] = {}
         self._proposer = proposer = Proposer(config, replica, machine)
         self._passwords = passwords or BcryptPasswords(config.bcrypt_cost)
@@ -214,7 +214,7 @@ class Store:
             part = request._replace(
                 key=kvs[-1].key + b"\0", revision=at, limit=min(left, RANGE_SLICE)
             )
-            # A snapshot may have replaced the store by a later one, and the former is taken apart.
+            # A snapshot may have replaced the store with a newer one and dismantled the old one.
             store = self._machine.store
             try:
                 following = ranges.execute(store, part)

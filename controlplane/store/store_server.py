@@ -102,7 +102,7 @@ class StoreServer:
 
     async def start(self) -> None:
         """Start the member. Raises DataDirectoryError, or OSError if an address cannot be bound."""
-        # The store first: it must not miss that its replica begins to lead.
+        # Start the store first, so that it cannot miss its replica becoming leader.
         await self.store.start()
         await self.replica.start()
         self.store.auth.forget_old_tokens(self.replica.status().last_index)

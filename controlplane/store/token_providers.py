@@ -65,7 +65,7 @@ class SimpleTokens:
             return None
         user = self._machine.tokens.user_of(secret, self._machine.now())
         if user is None and index > self._proposer.applied_index:
-            # Given out by a member that is ahead of this one.
+            # The token may have been issued by a member that is ahead of this one.
             await self._proposer.linearize()
             user = self._machine.tokens.user_of(secret, self._machine.now())
         return None if user is None else Identity(user, self._machine.auth.revision)
@@ -87,6 +87,6 @@ class SignedTokens:
         if identity is not None:
             auth = self._machine.auth
             if not auth.enabled or identity.auth_revision > auth.revision:
-                # Given out by a member that is ahead of this one.
+                # The token may have been issued by a member that is ahead of this one.
                 await self._proposer.linearize()
         return identity

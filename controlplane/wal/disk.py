@@ -101,8 +101,8 @@ class OsFile:
         self._on_synced = on_synced
 
     def write(self, offset: int, data: bytes, *, sync: bool) -> None:
-        # One system call that writes and syncs lets go of the interpreter lock once, not twice:
-        # a busy event loop may take milliseconds to give it back.
+        # One system call that writes and syncs releases the GIL once instead of twice. A busy event
+        # loop may take milliseconds to give it back.
         flags = _WRITE_SYNCED if sync else 0
         began = time.perf_counter()
         view = memoryview(data)

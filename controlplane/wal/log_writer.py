@@ -88,7 +88,7 @@ class LogWriter:
             if torn is not None:
                 file.truncate(end)
             file.write(end - len(last), last, sync=True)
-            # Whatever stands behind the end is zeros already, but how far is not known.
+            # The bytes after the end are already zeros, but it is unknown how far they extend.
             self._open = _OpenSegment(file, allocated=end)
 
         return self._unless_failed(job)
@@ -97,7 +97,7 @@ class LogWriter:
         """Return the job that writes a batch atomically: after a crash, all of it is there or
         none.
         """
-        # A new segment begins with what is durable; the batch may not come to be.
+        # A new segment starts with the durable state, because this batch may never be completed.
         begin = self._begin_segment() if self._end >= self._segment_bytes else None
         self._hard_state = hard_state or self._hard_state
         if entries:
@@ -110,7 +110,7 @@ class LogWriter:
         """Return the job that discards the log and restarts it after a snapshot installed at
         `index`.
         """
-        # What the log has behind the snapshot is void, what the snapshot has is committed.
+        # Log entries after the snapshot are discarded, and everything in the snapshot is committed.
         self._hard_state = replace(hard_state or self._hard_state, commit=index)
         self._next_index = index + 1
         write = self._record(RecordKind.RESET, encoding.encode_hard_state(self._hard_state))

@@ -258,7 +258,7 @@ def _verdict(data: bytes, offset: int) -> Torn | Corrupt:
     if header is not None:
         torn = _has_zero_sector(data, offset, offset + header.whole)
     else:
-        # It may be that only a part of the header was written, and nothing behind it.
+        # Possibly only part of the header was written, and nothing after it.
         end = offset + HEADER_SIZE
         torn = _has_zero_sector(data, offset, end) or _is_zero(data, end, len(data))
     if torn:

@@ -70,7 +70,7 @@ class TypeNames:
         if id(declared) not in self._names:
             self._names[id(declared)] = suggested
             message = DescriptorProto(name=suggested)
-            # Names are never used in JSON, so `a_b` beside `aB` is no mistake.
+            # The names are never used in JSON, so having both `a_b` and `aB` is not a conflict.
             message.options.deprecated_legacy_json_field_conflicts = True
             self._messages.append(message)
             named = [(name, field) for field in declared.fields.values() for name in field.names]

@@ -113,7 +113,7 @@ def _continued(loop: Expr.Comprehension) -> Expr:
     """
     part = Expr()
     part.comprehension_expr.CopyFrom(loop)
-    # With ids that refer to nothing: otherwise they would mean what stood there.
+    # Use IDs that refer to nothing. Otherwise they would refer to the replaced expressions.
     part.comprehension_expr.iter_range.CopyFrom(Expr(id=-1, ident_expr=Expr.Ident(name=_RANGE)))
     part.comprehension_expr.accu_init.CopyFrom(Expr(id=-2, ident_expr=Expr.Ident(name=_SO_FAR)))
     part.comprehension_expr.result.ident_expr.name = loop.accu_var

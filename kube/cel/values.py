@@ -36,7 +36,7 @@ class Values:
             return _scalar(value, declared)
         key = (id(value), id(declared))
         if key not in self._known:
-            # With the value itself: while it is here, no other can have its id.
+            # Keep the value itself too: while it is referenced, no other object can get its `id()`.
             self._known[key] = (value, self._container(value, declared))
         return self._known[key][1]
 

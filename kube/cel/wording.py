@@ -4,7 +4,7 @@ import re
 from typing import Final
 
 TOO_MANY_ITERATIONS: Final = "Iteration budget exceeded"
-# Codes around its texts: `INVALID_ARGUMENT: ... [INVALID_ARGUMENT]`.
+# Matches the status codes around a message: `INVALID_ARGUMENT: ... [INVALID_ARGUMENT]`.
 _STATUS = re.compile(r"^[A-Z_]+: | \[[A-Z_]+\]$")
 _IN_STRUCT = re.compile(r"(?<=undefined field )('[^']*') not found in struct '[^']*'")
 _NOT_SELECTABLE = re.compile(

@@ -123,7 +123,8 @@ class Client:
             metadata = answer.get("metadata") or {}
             items = answer.get("items") or []
             for item in items:
-                # Upstream leaves them out of the items of a list; watches have them.
+                # Upstream omits apiVersion and kind from list items, although watch events have
+                # them.
                 item.setdefault("apiVersion", kind.api_version)
                 item.setdefault("kind", kind.kind)
             yield ObjectList(items, metadata.get("resourceVersion", ""))

@@ -127,7 +127,8 @@ class _Server:
             skip_auto_headers=("User-Agent", "Content-Type"),
             cookie_jar=aiohttp.DummyCookieJar(),
         )
-        # aiohttp would send a PUT or DELETE again whose connection broke; it may have happened.
+        # aiohttp would resend a PUT or DELETE after a broken connection, but it may have taken
+        # effect.
         self._session._retry_connection = False
         self.streams: set[_Stream] = set()
         self.heard = asyncio.get_running_loop().time()
@@ -237,7 +238,7 @@ class HttpTransport:
         self._requests = asyncio.Semaphore(self._config.max_requests)
         self._complained: set[str] = set()
         """Endpoints whose failure has been logged since they last responded."""
-        #: Servers that were left and whose connections are being aborted.
+        #: Servers that we failed over from and whose connections are being aborted.
         self._left: set[_Server] = set()
         self._comparing = False
         self._closed = False
@@ -275,12 +276,13 @@ class HttpTransport:
         busy = False
         try:
             async with asyncio.timeout(timeout):
-                # Each server once, and one more time for a kept connection that was stale.
+                # Try each server once, plus one extra attempt for a stale keep-alive connection.
                 for _ in range(len(self._endpoints) + 1):
                     server = self._current()
                     began = asyncio.get_running_loop().time()
                     try:
-                        # Shorter than the whole, so that it is known what took the time.
+                        # The connect timeout is shorter than the total, so that we can tell which
+                        # phase was slow.
                         patience = min(self._connect_timeout, CONNECT_SHARE * timeout)
                         answer = await finish(server, await server.send(request, patience))
                     except _BROKEN as error:
@@ -354,7 +356,7 @@ class HttpTransport:
             try:
                 await self._deliver(PROBE, self._config.probe_timeout, _read)
             except TransportError as error:
-                # The request has drawn the consequences already.
+                # The failed request has already triggered the failover, if one was needed.
                 log.info("API server did not answer a probe: %s", error)
 
     def _current(self) -> _Server:
@@ -387,7 +389,7 @@ class HttpTransport:
         self._chosen = (self._chosen + 1) % len(self._endpoints)
         if server.endpoint not in self._complained:
             self._complained.add(server.endpoint)
-            # One that has never answered may only be starting.
+            # A server that has never responded may only be starting.
             level = logging.WARNING if server.answered else logging.INFO
             log.log(
                 level,

@@ -195,6 +195,7 @@ class EventRecorder:
                 )
                 return
             except NotFound:
-                # Events are kept for an hour or so; this one lasted longer.
+                # The Event has expired: they are kept for about an hour, and this series lasted
+                # longer.
                 pass
         await self._client.create(kinds.EVENT, event_series.event_object(series, self._host))

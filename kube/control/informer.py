@@ -52,7 +52,7 @@ class Informer:
         self._changing = False
         self._states: dict[str, list[Object]] = {}
         """The cached result of `states` for the change that subscribers are being notified of."""
-        #: What `read` has complained about: reader and key -> resourceVersion.
+        #: The objects that `read` has logged as unreadable: (reader, key) -> resourceVersion.
         self._unreadable: dict[tuple[object, str], str] = {}
 
     @property
@@ -188,7 +188,7 @@ class Informer:
         """The keys that have one of `values` in an index, each once."""
         return self._cache.by_any(name, values)
 
-    # What follows is the reflector's `Sink`.
+    # The methods below implement the reflector's `Sink`.
 
     async def replace(self, pages: AsyncGenerator[ObjectList, None]) -> str:
         entries: dict[str, Entry] = {}

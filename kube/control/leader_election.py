@@ -223,11 +223,11 @@ class LeaderElector:
             try:
                 return await self._claim()
             except ApiError:
-                # What is remembered is not what is there: an attempt that timed out may have got
-                # through.
+                # The remembered Lease is outdated: an attempt that timed out may have succeeded.
                 lease = await self._read()
         else:
-            # To wait for one's turn an older state will do; a write that builds on one conflicts.
+            # A stale read is enough for a standby, because a write based on it would get a
+            # conflict.
             lease = await self._look()
         self._observed.see(lease, asyncio.get_running_loop().time())
         return await self._claim()

@@ -67,7 +67,7 @@ def claimed(lease: Object, identity: str, duration: float, wall_now: float) -> O
         "leaseDurationSeconds": max(1, math.ceil(duration)),
         "acquireTime": old.get("acquireTime", now) if mine else now,
         "renewTime": now,
-        # The first holder is no transition.
+        # The first holder does not count as a transition.
         "leaseTransitions": transitions if mine or not old else transitions + 1,
     }
     return {**lease, "spec": spec}

@@ -117,7 +117,7 @@ class Reconciler:
         try:
             result = await self._reconcile(key)
         except Conflict as error:
-            # A conflict: usual, and the newest state is on its way here.
+            # Conflicts are normal, and the informer will soon deliver the newest state.
             self._retry(key, logging.DEBUG, error)
         except (ApiError, TransportError) as error:
             self._retry(key, logging.WARNING, error)

@@ -138,7 +138,7 @@ class Reflector:
         seen = 0
         try:
             async with self._open(seconds) as events:
-                # It also works if there are no events.
+                # A watch that stays open for a while counts as recovered, even without events.
                 settled = loop.call_later(SHORT_WATCH, self._recovered)
                 try:
                     async for event in events:
@@ -184,7 +184,7 @@ class Reflector:
     async def _pause(self, verb: str, error: Exception) -> None:
         seconds = self._backoff.next()
         self._failures += 1
-        # Once is what happens whenever a server goes: the next one is tried immediately.
+        # A single failure is normal when a server goes away, and the next one is tried immediately.
         level = logging.WARNING if self._failures == WORRYING_FAILURES else logging.DEBUG
         log.log(level, "cannot %s %s: %s; retrying in %.2f s", verb, self._source, error, seconds)
         await asyncio.sleep(seconds)

@@ -88,7 +88,7 @@ def _schemas(
         _add_metadata(body, _TYPE_META, reference)
         _describe_embedded(body, reference)
     else:
-        # kubectl takes what is not listed for forbidden, so nothing is listed.
+        # kubectl treats unlisted fields as forbidden, so no fields are listed.
         body = {"type": "object"}
     items = {
         "type": "array",

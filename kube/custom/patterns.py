@@ -40,7 +40,8 @@ def matcher(pattern: str) -> Callable[[str], object]:
         patterns.Add(pattern)
         patterns.Compile()
     except re2.error:
-        # A single pattern says what is wrong, and may be larger than a set.
+        # Fall back to a single pattern, which reports syntax errors and allows a larger size than a
+        # set.
         match = _searcher(pattern)
     return match
 

@@ -43,7 +43,7 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
     if len(body) - len(body.translate(None, b"{[")) > MAX_DEPTH and is_too_deep(value):
         raise JsonError(f"error decoding JSON: nested more than {MAX_DEPTH} levels deep")
     if not find_duplicates or orjson.dumps(value) == body.strip():
-        # What a value without equal keys is written as cannot have had any.
+        # A body that equals the re-encoded value cannot contain duplicate keys.
         return value, []
     return value, _duplicates(body)
 
@@ -58,7 +58,7 @@ def has_more_values(body: bytes, most: int = MAX_VALUES) -> bool:
     if len(body) <= most or weigh(body) <= most:
         return False
     plain = body.replace(b"\\\\", b"").replace(b'\\"', b"")
-    # Each value has two texts at most, its name and itself, and four quotation marks.
+    # Each value has at most two strings, its key and itself, and so four quotation marks.
     if plain.count(b'"') > 4 * most:
         return True
     return weigh(b"".join(plain.split(b'"')[::2])) > most

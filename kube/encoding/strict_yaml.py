@@ -144,7 +144,7 @@ class _Map:
 
     def _merge(self, value: Any) -> None:
         maps = value if isinstance(value, list) else [value]
-        # Of several maps the first counts.
+        # When several maps are merged, the first takes precedence.
         for one in reversed(maps):
             if not isinstance(one, dict):
                 raise YamlError("map merge requires map or sequence of maps as the value")

@@ -76,7 +76,7 @@ class Schedule:
         As upstream, starts in an hour that daylight saving time skips do not happen, and starts in
         a repeated hour happen twice.
         """
-        # By timestamps: datetimes of one zone are compared and added as the wall clock shows them.
+        # Use timestamps, because datetimes of one zone are compared and added as wall-clock times.
         instant = after.timestamp()
         if self.interval:
             return datetime.fromtimestamp(int(instant) + self.interval, after.tzinfo)

@@ -409,7 +409,7 @@ _ALL: tuple[type[ApiError], ...] = (
     Conflict, Gone, Expired, RequestEntityTooLarge, UnsupportedMediaType, Invalid,
     TooManyRequests, InternalError, ServerTimeout, ServiceUnavailable, Timeout,
 )  # fmt: skip
-# Where two reasons share a code, these stand for it when no reason was given.
+# Where two reasons share a status code, these classes are used if no reason was given.
 _PLAIN: tuple[type[ApiError], ...] = (Conflict, Expired, InternalError)
 _BY_REASON: dict[str, type[ApiError]] = {family.REASON: family for family in _ALL}
 _BY_CODE: dict[int, type[ApiError]] = {family.CODE: family for family in _ALL} | {

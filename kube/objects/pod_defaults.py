@@ -31,7 +31,7 @@ _PROBE_DEFAULTS = {
     "successThreshold": 1,
     "failureThreshold": 3,
 }
-#: What else a volume's source has.
+#: Further default fields of each kind of volume source.
 _SOURCE_DEFAULTS: dict[str, Object] = {
     "iscsi": {"iscsiInterface": "default"},
     "rbd": {"pool": "rbd", "user": "admin", "keyring": "/etc/ceph/keyring"},

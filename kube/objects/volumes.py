@@ -178,7 +178,7 @@ def best_match(
             and (wanted is None or wanted.matches(meta.labels(volume)))
         ):
             found.append(volume)
-    # As in upstream, one that can do less comes first, whatever its size.
+    # As in upstream, a volume with fewer access modes is preferred, whatever its size.
     return min(
         found,
         key=lambda each: (len(each["spec"]["accessModes"]), capacity(each), meta.name(each)),

@@ -92,7 +92,7 @@ def given(old: Object | None, new: Object, subresource: str) -> list[Object]:
     if written in ([], [{}]):
         return []
     try:
-        # Of two entries of one writer the later counts.
+        # If a manager has two entries, the later one wins.
         return ordered(dict(map(_parse, written)).values())
     except (ValueError, RecursionError):
         return live

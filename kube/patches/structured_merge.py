@@ -202,8 +202,8 @@ def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find
         mine = last.get(element)
         if mine is None:
             continue
-        # A struct's field is there as long as something in it is owned; an item or an entry of a
-        # map only as long as it is owned itself.
+        # A struct field stays as long as anything in it is owned. A list item or map entry stays
+        # only as long as it is owned itself.
         named = name in inner.fields
         theirs = owned.get(element)
         if theirs is None or not (named or field_sets.has_self(theirs)):

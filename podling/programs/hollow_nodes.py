@@ -56,7 +56,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     stop = Shutdown()
-    # Upstream's leases, whatever the timings: a burst of pods can delay renewals by seconds.
+    # Always use upstream's lease times, because a burst of pods can delay renewals by seconds.
     config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL)
     transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
     client = _EventsLast(transport, user_agent=f"kubelet/{name}")

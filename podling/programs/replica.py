@@ -201,7 +201,7 @@ def _grpc_server(
         address=f"{entry.address}:{entry.grpc_port}",
         tls=_tls_files(layout, entry),
         podling_version=__version__,
-        # On a machine among several, its agent listens there and forwards.
+        # In a multi-machine cluster, the machine agent listens on that address and forwards.
         shared_address="" if cluster.machine else addresses.grpc_target(cluster),
     )
     return GrpcServer(config, server.core, report)

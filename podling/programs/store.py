@@ -57,7 +57,7 @@ def _check_log(data: Path, cluster: Cluster) -> None:
     """
     if any((data / "wal").glob("*.wal")):
         return
-    # An older copy of the log is no remedy among several replicas: it forgets writes just the same.
+    # With several replicas, restoring an older copy of the log would forget writes just the same.
     if cluster.machine is not None:
         remedy = (
             f"Run `podling machine remove {cluster.machine.name}` on another machine with a "
@@ -143,8 +143,8 @@ def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:
         return PeerTls.from_files(
             layout.certificate("ca"), layout.certificate(name), layout.key(name)
         )
-    # Members come and go, so they cannot be known by name. They have an authority of their own,
-    # as kubeadm's etcd has, which only replicas can derive; backdated, for a clock that is off.
+    # Members come and go, so they cannot be authorized by name. Like kubeadm's etcd they have their
+    # own CA, which only replicas can derive. It is backdated to tolerate clock skew.
     authority = Authority.of_secret(
         "podling-peers", layout.key("ca").read_bytes(), lambda: system_wall_clock() - PEER_BACKDATE
     )

@@ -56,7 +56,7 @@ class VirtualTime:
 
         Its clock starts at `origin` and runs `rate` times as fast as true time.
         """
-        # What is missing of the interface would reach outside.
+        # The abstract methods that are not implemented are those that do real I/O.
         loop = VirtualLoop(self, name, rate, origin)  # type: ignore[abstract]
         self._loops.append(loop)
         return loop
@@ -118,7 +118,7 @@ class VirtualTime:
             if handle.cancelled():
                 continue
             if loop.time() < handle.when():
-                # The clock was slowed down since.
+                # The loop's clock was slowed down after the timer was set, so it is not due yet.
                 self.at(loop.true_time(handle.when()), loop, handle)
             else:
                 self._ready.append((loop, handle))
@@ -256,7 +256,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         context: Context | None = None,
     ) -> "asyncio.Task[T]":
         task: asyncio.Task[T] = asyncio.Task(coro, loop=self, name=name, context=context)
-        # Held until it is done: what is collected in the middle would still do something.
+        # Keep tasks until they are done, because garbage collecting one would run its cleanup code.
         if len(self._tasks) >= self._prune_at:
             self._tasks = [each for each in self._tasks if not each.done()]
             self._prune_at = max(64, 2 * len(self._tasks))

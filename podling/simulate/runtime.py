@@ -354,7 +354,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         self, request: cri.GetEventsRequest, context: Context
     ) -> None:
         await self._called("GetContainerEvents", context)
-        # Subscribed before it says so: nothing that happens after the metadata may be missed.
+        # Subscribe before sending the metadata, so that no event after it can be missed.
         reader: asyncio.Queue[cri.ContainerEventResponse] = asyncio.Queue(EVENTS)
         self._readers.add(reader)
         try:

@@ -20,10 +20,10 @@ class Clusters:
     """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
 
     def __init__(self) -> None:
-        # Every fork server inherits the read end; the kernel closes the write end with us, ...
+        # Every fork server inherits the read end. The kernel closes the write end when we exit, ...
         self._read, write = os.pipe()
         self._write: int | None = write
-        # ... and not with the last worker that a test forked and forgot.
+        # ... and children close their copy, so a worker that a test forked cannot keep it open.
         os.register_at_fork(after_in_child=self._cut_tether)
         self._shared: dict[ClusterSpec, TestCluster] = {}
         self._failed: dict[ClusterSpec, LauncherError] = {}
@@ -70,9 +70,10 @@ class Clusters:
             self._write = None
 
     def _make(self, spec: ClusterSpec) -> TestCluster:
-        # In a checkout this runs git. Nothing would remove the directory if we were killed then.
+        # In a checkout this runs git. Do it first: if we were killed then, the directory would
+        # leak.
         version.current()
-        # Short, because sockets live below it.
+        # Keep the path short, because Unix sockets are created below it.
         root = Path(tempfile.mkdtemp(prefix="podling-"))
         launcher = LocalCluster(Layout.at(root), ids.system_rng(), _quiet)
         cluster = TestCluster(launcher, self._read, ids.system_rng())

@@ -168,7 +168,7 @@ class PortEndpoints(NamedTuple):
     draining: Mapping[Endpoint, str]
 
 
-#: By key of the Service.
+#: The endpoints of each Service, by its key.
 Slices = Mapping[str, list[PortEndpoints]]
 
 
@@ -327,7 +327,8 @@ class _Routes:
         if shared and not node.own_machine:
             # The nodes with endpoints accept from one socket, so every client reaches them all.
             return local
-        # The machine calls an address of its own from that address, or from localhost.
+        # The machine connects to one of its own addresses from that same address, or from
+        # localhost.
         itself = map(ip_network, dict.fromkeys((node.address, frontend.address, "127.0.0.1")))
         by_client = (
             *((inside, self._all) for inside in (*node.reserved_networks, *itself)),

@@ -112,7 +112,7 @@ def plan_pods(
         ended = [pod for pod in here if pod_state.is_finished(pod)]
         plan.ended += ended
         alive = [pod for pod in here if not pod_state.is_finished(pod)]
-        # With a surge each template may have a pod here, but none two.
+        # With surge, a node may have one pod per template, but never two of the same template.
         oldest = {_hash(pod) if surging else None: pod for pod in reversed(alive)}
         plan.delete += ended + [pod for pod in alive if pod not in oldest.values()]
         if want.run and not (here if surging else pods.get(meta.name(node))):

@@ -160,7 +160,8 @@ class DeploymentController(Controller):
         try:
             created = await self._client.create(kinds.REPLICA_SET, made)
         except AlreadyExists:
-            # Ours, if the cache is merely behind; another's, if there is a hash collision.
+            # The existing ReplicaSet is ours if the cache is only behind, or another's on a hash
+            # collision.
             created = await self._client.get(kinds.REPLICA_SET, name, meta.namespace(deployment))
             same = revisions.has_template(created, deployment["spec"]["template"])
             if not meta.is_controlled_by(created, deployment) or not same:

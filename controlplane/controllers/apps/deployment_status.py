@@ -59,7 +59,7 @@ def plan_status(
     listed = _progressing(deployment, new, counts, listed, now)
     listed = _failures(new, everything, listed)
     taken = before.get("collisionCount") if collisions is None else collisions
-    # Zeros are left out, as Go does, but not of what is a pointer there.
+    # Omit zeros as Go does, except for fields that are pointers in Go.
     status = {key: value for key, value in counts.items() if value or key == "terminatingReplicas"}
     if taken is not None:
         status["collisionCount"] = taken

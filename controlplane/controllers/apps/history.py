@@ -163,7 +163,8 @@ class History:
         try:
             return await self._client.create(kinds.CONTROLLER_REVISION, revision)
         except AlreadyExists:
-            # Ours, if the cache is merely behind; another template's, if the hash has a twin.
+            # The existing revision is ours if the cache is only behind, or another's on a hash
+            # collision.
             name, namespace = meta.name(revision), meta.namespace(revision)
             found = await self._client.get(kinds.CONTROLLER_REVISION, name, namespace)
             if meta.is_controlled_by(found, owner) and found.get("data") == revision["data"]:

@@ -91,7 +91,7 @@ def plan_status(
     listed = _conditions(old.get("conditions") or [], failure, now)
     if listed:
         status["conditions"] = listed
-    # Zeros are left out, as Go does, but not of `replicas` and of what is a pointer there.
+    # Omit zeros as Go does, except for `replicas` and fields that are pointers in Go.
     status = {field: value for field, value in status.items() if value or field == "replicas"}
     if replica_set["kind"] == kinds.REPLICA_SET.kind:
         status["terminatingReplicas"] = sum(map(_is_terminating, mine))

@@ -29,7 +29,7 @@ MAX_REPLICAS = "deployment.kubernetes.io/max-replicas"
 
 MAX_HISTORY_CHARACTERS = 2000
 
-#: Annotations of a Deployment that say nothing about one of its templates.
+#: Deployment annotations that are not copied to its ReplicaSets, as they describe no template.
 _NOT_COPIED = frozenset(
     {
         "kubectl.kubernetes.io/last-applied-configuration",

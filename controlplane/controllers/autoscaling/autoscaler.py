@@ -288,7 +288,7 @@ class HorizontalPodAutoscalerController:
         self, report: Report, kind: Kind, scale: Object, replicas: int, reason: str
     ) -> None:
         """Write the new replica count to the target's `scale` subresource. Raises CannotScale."""
-        # Whatever else has changed at the target meanwhile, this is how many it needs.
+        # No resourceVersion: the replica count applies whatever else has changed in the target.
         metadata = {"name": meta.name(scale), "namespace": meta.namespace(scale)}
         wanted = {**scale, "metadata": metadata, "spec": {"replicas": replicas}}
         try:

@@ -189,7 +189,7 @@ def replicas(groups: Groups, target: Target, current: int, tolerances: Tolerance
     if tolerances.allow(cautious) or (cautious - 1) * (ratio - 1) < 0:
         return current
     wanted = math.ceil(cautious * len(values))
-    # More pods in the sum may turn a step down into one up, and the other way round.
+    # Including more pods can reverse the scaling direction. In that case, do not scale.
     return current if (wanted - current) * (cautious - 1) < 0 else wanted
 
 

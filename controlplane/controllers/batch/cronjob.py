@@ -36,7 +36,8 @@ class CronJobController(Controller):
         if not meta.is_deleting(cron_job) and not cron_job["spec"].get("suspend"):
             wait = await self._schedule(cron_job, jobs, status)
         await self.write_status(cron_job, status)
-        # Only now: until the status has its time, a Job is the only sign that it was started.
+        # Clean up only now: until the status records the time, the Job is the only proof of its
+        # start.
         await self._clean_up(cron_job, jobs)
         return DONE if wait is None else RequeueAfter(wait + SLACK)
 
@@ -140,7 +141,7 @@ class CronJobController(Controller):
             if job_pods.is_finished(job):
                 if meta.uid(job) in active:
                     self._record_end(cron_job, job)
-            # By the annotation: of a controller that died before it wrote the status.
+            # The annotation finds the Jobs of a controller that died before it wrote the status.
             elif meta.uid(job) in active or SCHEDULED_AT in meta.annotations(job):
                 running.append(job)
             else:

@@ -33,7 +33,7 @@ class Streak:
         done = (pod for pod in tally.pods if pod_state.phase(pod) == "Succeeded")
         successes = (self.succeeded, *map(pod_state.finished_at, done))
         succeeded = max((time for time in successes if time <= now + SKEW), default=0.0)
-        # Those that were counted tell a new leader of the streak. Deleted ones may be surplus.
+        # Counted failures let a new leader rebuild the failure streak. Deleted pods may be surplus.
         counted = (pod for pod in tally.pods if tally.is_failed(pod) and not meta.is_deleting(pod))
         seen = {meta.uid(pod): pod_state.finished_at(pod) for pod in (*counted, *tally.failed)}
         known = sorted({**seen, **self.failures}.items(), key=lambda failure: failure[1])

@@ -273,7 +273,7 @@ def _account(plan: JobPlan, tally: Tally, end: End | None) -> None:
     counted = [pod for pod in tally.counted_failures if meta.uid(pod) not in waiting]
     lists["failed"] += map(meta.uid, (*counted, *_killed(tally, end)))
     over = end is not None or meta.is_deleting(tally.job)
-    # What is deleted because the Job was suspended or scaled down has not failed.
+    # Pods deleted because the Job was suspended or scaled down do not count as failed.
     surplus = {meta.uid(pod) for pod in plan.delete}
     plan.release = [
         pod

@@ -102,7 +102,7 @@ class OwnerGraph:
         if before is not None and (obj is None or meta.uid(obj) != before.uid):
             self._drop(before)
             affected |= self._dependents.get(before.uid, set())
-            # An owner that waits for its dependents has one less to wait for.
+            # An owner in foreground deletion now has one dependent less to wait for.
             affected |= set(before.owners)
             before = None
         if obj is not None:

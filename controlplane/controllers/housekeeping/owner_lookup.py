@@ -49,8 +49,8 @@ class OwnerLookup:
         self._graph = graph
         self._served = served
         self._removed = RemovedKinds(context)
-        #: By where they were looked up, since a uid that is absent here may live elsewhere. None
-        #: ever comes back: uids are not used again.
+        #: Keyed by where the owner was looked up, since a UID that is absent in one place may exist
+        #: in another. An absent owner never comes back, because UIDs are not reused.
         self._absent = _Recent()
         self._reported = _Recent()
 

@@ -91,7 +91,7 @@ class ResourceQuotaController:
         used = self._sum(quota, known)
         if status.get("hard") == hard and resource_lists.parse(status.get("used")) == used:
             return RequeueAfter(RESYNC_SECONDS)
-        # The caches may be behind; what is written is counted from what there is now.
+        # The caches may be behind, so the usage that is written is counted from fresh lists.
         newest = [(each, await self._listed(kind, quota)) for kind, each in counted.items()]
         used = self._sum(quota, newest)
         status = {"hard": hard, "used": resource_lists.dump(used)}

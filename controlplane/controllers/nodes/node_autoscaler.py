@@ -101,7 +101,8 @@ class NodeAutoscaler:
         helped = [pod for pod in waiting if twin and node_fit.needs_node(pod, ready, twin)]
         removable = [hosts[name] for name in added if name in hosts]
         starting = await self._await_instances(added, hosts, helped)
-        # Draining is undone for pods that need the node.
+        # Draining is canceled for pods that need the node, so a draining node counts as coming
+        # room.
         room_is_coming = starting or any(_has_taint(one.node, DRAINING) for one in removable)
         if helped and not room_is_coming and len(instances) < self._config.max_nodes:
             await self._scale_up(helped, len(instances))

@@ -140,7 +140,8 @@ class NodeIpamController:
         node = self._nodes.view(name)
         networks = ((node or {}).get("spec") or {}).get("podCIDRs") or ()
         if node is not None and not networks:
-            # It keeps a part that it was given, since the cache may not show that yet.
+            # The node keeps a subnet that it was given, since the cache may not show the assignment
+            # yet.
             self._reconciler.enqueue(name)
             return
         self._allocator.hold(name, networks)

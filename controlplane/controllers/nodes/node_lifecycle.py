@@ -108,9 +108,9 @@ class NodeLifecycleController:
         self._leases = context.informers.informer(kinds.LEASE)
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(NODE_INDEX, by_node)
-        #: Node -> (last renewal as the lease says it, when we saw it by the loop's clock).
+        #: Node -> (the lease's last renewal time, the loop time at which we observed it).
         self._renewals: dict[str, tuple[str, float]] = {}
-        #: Node -> seconds for which its lease says that it lasts.
+        #: Node -> the duration of its lease in seconds.
         self._durations: dict[str, int] = {}
         self._evicting = True
         self._silent: set[str] = set()

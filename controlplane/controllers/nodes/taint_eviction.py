@@ -82,8 +82,7 @@ class TaintEvictionController:
         self._pods.add_index(NODE_INDEX, by_node)
         #: Nodes whose taints evict.
         self._evicting: set[str] = set()
-        #: When each pod that is to leave was first found to stand on such a node, by the
-        #: monotonic clock.
+        #: The monotonic time at which each pod to be evicted was first seen on a tainted node.
         self._noticed: dict[str, float] = {}
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers

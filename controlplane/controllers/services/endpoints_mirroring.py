@@ -153,7 +153,7 @@ class EndpointsMirroringController:
 
     async def _write(self, wanted: Object, existing: Object | None) -> None:
         if existing is None:
-            # Heard of soon, or the namespace is on its way out.
+            # Either the informer will report the change soon, or the namespace is being deleted.
             with suppress(AlreadyExists, Forbidden, NotFound):
                 await self._client.create(kinds.ENDPOINT_SLICE, wanted)
             return

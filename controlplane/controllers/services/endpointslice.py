@@ -212,7 +212,7 @@ class EndpointSliceController:
     async def _reconcile(self, key: str) -> Result:
         service = self._services.get(key)
         if service is None:
-            # Its slices go with it: the garbage collector follows their owner references.
+            # The garbage collector deletes the Service's slices through their owner references.
             self._writes.forget(key)
             return DONE
         if wait := self._writes.behind(key):

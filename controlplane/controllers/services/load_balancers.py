@@ -60,7 +60,7 @@ class LoadBalancerController:
         self._context = context
         self._pool = pool
         self._services = context.informers.informer(kinds.SERVICE)
-        #: Given out, though the cache may not show it yet; by key.
+        #: The address assigned to each Service key, which the cache may not show yet.
         self._given: dict[str, str] = {}
         #: Services without an address, and why.
         self._waiting: dict[str, str] = {}

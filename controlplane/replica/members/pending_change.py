@@ -76,7 +76,8 @@ class PendingChange:
         if configuration == change.proposed:
             self._settle(change, None)
         elif change.term and configuration.context != change.proposed.context:
-            # What the change was based on is not in force any more, and never will be.
+            # The configuration that the change was based on is no longer in effect, and never will
+            # be.
             self._settle(change, Refusal.CHANGED)
 
     def entered_term(self, term: int) -> None:

@@ -71,11 +71,12 @@ class Roster:
         """Return the members to send to and accept calls from, including this replica."""
         members = dict(self.membership.members) | dict(self._membership_of(in_force).members)
         for number in in_force.members - members.keys():
-            # An old voter of a joint configuration: it is in no list any more, and still votes.
+            # An outgoing voter of a joint configuration is no longer a listed member, but still
+            # votes.
             if number in self._reached:
                 members[number] = self._reached[number]
         if self._member_id not in members and not self.removed:
-            # It is joining, and learns who the members are from its configured peers.
+            # This member is joining, and learns who the members are from its configured peers.
             members = dict(self._first.members) | members
         self._reached = members
         return members

@@ -251,7 +251,8 @@ class GrpcTransport:
         caller = stream.caller
         streams = self._incoming.setdefault(caller.member_id, [])
         for broken in streams:
-            # A peer opens another stream when it has lost the one before, seen here or not.
+            # A peer opens a new stream when it has lost the previous one, even if we have not
+            # noticed.
             broken.end_with(None)
         streams.append(stream)
         if self.receiver is None:

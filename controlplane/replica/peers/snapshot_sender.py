@@ -107,7 +107,7 @@ class SnapshotSender:
                 await call.done_writing()
                 await call
         except (grpc.aio.AioRpcError, asyncio.InvalidStateError) as error:
-            # What a write raises does not say why the call has ended; its status does.
+            # A failed write does not say why the call ended, but the call's status does.
             raise _Ended(await call.code(), await call.details()) from error
 
 

@@ -114,7 +114,7 @@ class ReceivedSnapshots:
     async def _kept_of(self, partial: _Partial | None, snapshot: SnapshotMeta, size: int) -> int:
         if partial is None or not partial.is_of(snapshot, size):
             return 0
-        # Behind what was handed to the worker before.
+        # Read the size in the worker, after the jobs that were submitted before.
         return await self._run(lambda: partial.part.size)
 
     async def _begin(self, snapshot: SnapshotMeta, offset: int, size: int) -> _Partial:

@@ -158,7 +158,7 @@ class PodTopologySpread(Plugin[Spread]):
     def score(self, state: Spread, nodes: Sequence[NodeInfo]) -> list[float] | None:
         if not state.preferred:
             return None
-        # Constraints of its own rule out nodes that lack a label; the defaults take what there is.
+        # A pod's own constraints rule out nodes that lack a topology label. The defaults do not.
         scored = nodes
         if state.pod.spread:
             scored = [node for node in nodes if _has_labels(node, state.preferred)]

@@ -16,7 +16,7 @@ from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
 from podling.controlplane.store.etcd.methods import Method
 
-#: What the library hands to a method; its own types do not say more.
+#: The context that gRPC passes to a method. Its own type hints are no more specific.
 Context = grpc.aio.ServicerContext[Any, Any]
 Behavior = Callable[[Any, Context], Awaitable[Any]]
 CallerOf = Callable[[Context], Caller]
@@ -56,7 +56,7 @@ def _bind(method: Method, calls: ClientCalls, caller_of: CallerOf) -> Bound:
     behavior = (_streaming if method.streams_out else _query_handler)(method, own, caller_of)
     bound: Bound = make(
         behavior,
-        # Requests come as bytes: of what it cannot decode itself the library logs a traceback.
+        # Requests are passed as bytes, because gRPC logs a traceback for any that it cannot decode.
         request_deserializer=_counted_in(calls),
         response_serializer=_counted_out(calls, method.response.SerializeToString),
     )

@@ -174,5 +174,5 @@ async def _renew(store: CallersStore, lease: int, every: float) -> None:
         try:
             ttl = (await store.lease_keep_alive(rq.LeaseKeepAliveRequest(lease))).ttl
         except errors.StoreError:
-            # Without a leader nothing expires either; it comes again.
+            # No lease expires without a leader, so it is safe to try again.
             continue

@@ -46,7 +46,7 @@ class MaintenanceService:
         try:
             action, kind = rq.AlarmAction(request.action), rq.AlarmType(request.alarm)
         except ValueError:
-            # What is unknown is not raised; as in etcd, nothing happens.
+            # An unknown alarm type is not raised. As in etcd, nothing happens.
             return rpc_pb2.AlarmResponse(header=self._writer.header(self._store.revision))
         decoded = rq.AlarmRequest(action, request.memberID, kind)
         user = await identity_of(self._store, caller)

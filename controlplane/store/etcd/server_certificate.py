@@ -45,7 +45,7 @@ class CertificateFiles:
                 return False
             self._tls.context()
         except OSError:
-            # Half written: until they are whole the old ones are good enough.
+            # The files are only partly written. Keep the old certificate until they are complete.
             return False
         self._seen = stamps
         return True

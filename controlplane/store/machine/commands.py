@@ -205,7 +205,7 @@ def _write_bytes(parts: list[bytes], *data: bytes) -> None:
         parts += (_LENGTH.pack(len(each)), each)
 
 
-# Readers take the offset of what they read, and return it with the offset behind it.
+# Each reader takes an offset and returns the value together with the offset after it.
 
 
 def _read(data: bytes, at: int) -> tuple[Any, int]:

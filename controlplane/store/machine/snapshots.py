@@ -89,8 +89,8 @@ def write(
     """Return the state as of this call in chunks, each of which is the header or one section."""
     small = list(_small_sections(leases, cluster_version, auth or AuthStore(), alarms or Alarms()))
     chunks = _write(store, small)
-    # Drawing the first chunk pins the store now, and makes sure that it is unpinned even if the
-    # rest is never drawn.
+    # Taking the first chunk pins the store now, and ensures that it is unpinned even if the
+    # remaining chunks are never read.
     return itertools.chain([next(chunks)], chunks)
 
 
@@ -199,7 +199,7 @@ def read(chunks: Iterable[bytes]) -> Contents:
     if history and history[-1].mod_revision > revision:
         raise SnapshotError(f"snapshot of revision {revision} has changes beyond it")
     store.finish_load(revision, compact_revision)
-    # Here and not when it is taken: reading is done beside the event loop.
+    # Do this while reading, which runs off the event loop, and not when the snapshot is installed.
     attached = [(kv.lease, kv.key) for kv in store.live_records() if kv.lease]
     return Contents(store, leases, renewals, attached, versions[-1], auth.store(), Alarms(alarms))
 

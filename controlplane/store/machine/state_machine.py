@@ -146,7 +146,7 @@ class StoreStateMachine:
         self.replaced.append(self.store)
         self.store, self.leases = contents.store, leases
         self.auth, self.alarms = contents.auth, contents.alarms
-        # Those of users that are gone or have changed their passwords may be among them.
+        # The tokens may include some of deleted users or of changed passwords.
         self.tokens.clear()
 
     def _put(self, request: PutRequest) -> PutResponse:

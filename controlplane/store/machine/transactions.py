@@ -111,7 +111,7 @@ def _holds(store: Mvcc, compare: Compare) -> bool:
         kv = store.get(key)
         if kv is not None:
             return relation(field(kv), operand)
-    # A value has no way to say "missing", so no comparison with one holds.
+    # A missing key has no value, so every value comparison with it fails.
     return target != CompareTarget.VALUE and relation(field(_MISSING), operand)
 
 

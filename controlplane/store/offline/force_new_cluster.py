@@ -79,7 +79,7 @@ def carry_out(disk: Disk, decided: Plan) -> None:
         last = stored.entries[-1].index if stored.entries else stored.snapshot.index
         if last != decided.last_index:
             raise OfflineError(f"{decided.path} has been written to meanwhile; run this again")
-        # A term of its own, so that the entry differs from any that the former cluster had there.
+        # Use a new term, so that the entry differs from any that the old cluster had at that index.
         term = max(stored.hard_state.term, stored.snapshot.term) + 1
         data = configuration_entry.encode(decided.after)
         entry = Entry(last + 1, term, EntryKind.CONFIGURATION, data)

@@ -119,9 +119,9 @@ def _read_snapshots(disk: Disk, found: Inspection) -> None:
         try:
             found.snapshots.append(inspect_snapshot(disk, name.path, cluster_id))
         except FileNotFoundError:
-            # A running member has just removed it, having newer ones.
+            # A running member has just removed this snapshot because it has newer ones.
             continue
-    # The members that the cluster began with are no state to fall back to.
+    # The snapshot of the initial membership does not count as a state to fall back to.
     readable = bool(whole(found.snapshots))
     for report in found.snapshots:
         if report.damage:

@@ -100,7 +100,7 @@ class _Walk:
             try:
                 data = self._disk.read(segment.path)
             except FileNotFoundError:
-                # A running member has just removed it, being behind its snapshots.
+                # A running member has just removed this segment because its snapshots cover it.
                 continue
             before = self._report.segments[-1].segment.sequence if self._report.segments else None
             self._at = SegmentReport(segment, len(data))

@@ -105,7 +105,7 @@ def _state(disk: Disk, request: RestoreRequest) -> StoreStateMachine:
         lambda chunks: machine.take(machine.load(chunks)),
         check_hash=request.check_hash,
     )
-    # They were of members that are not in the new cluster.
+    # The alarms belong to members that are not in the new cluster.
     machine.alarms = Alarms()
     machine.store.revision += request.bump_revision
     if request.mark_compacted:

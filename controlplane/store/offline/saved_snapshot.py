@@ -93,7 +93,8 @@ def load(
     if not disk.exists(path):
         raise OfflineError(f"{path} does not exist")
     if check_hash:
-        # First of all, so that a damaged file is called damaged and not something else.
+        # Verify the hash first, so that a damaged file is reported as damaged and not as another
+        # error.
         hash_state(disk, path)
     try:
         return read(piece for piece, _ in _split(disk, path))

@@ -51,7 +51,7 @@ def inspect_snapshot(disk: Disk, path: Path, cluster_id: int | None) -> Snapshot
         meta = snapshot_file.read_head(disk, path, cluster_id)
         pieces = snapshot_file.read_state(disk, path, cluster_id)
         if meta.index == 0:
-            # The members that the cluster began with, before anything was written.
+            # This snapshot holds only the initial membership, from before anything was written.
             list(pieces)
         else:
             state = summarise(snapshots.read(pieces))

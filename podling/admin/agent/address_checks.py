@@ -15,7 +15,7 @@ def check(cluster: Cluster, machine: Machine, nodes: Iterable[Object]) -> None:
     If a Node with the machine's name already exists, it keeps its pod range.
     """
     for network in (cluster.network, cluster.load_balancer_network):
-        # It would get a server certificate for the address of a Service.
+        # The machine would get a server certificate for the address of a Service.
         if IPv4Address(machine.address) in IPv4Network(network):
             raise MachineError(
                 f"{machine.address} is in {network}, which the cluster uses for pods or Services: "

@@ -89,7 +89,7 @@ class ReplicaMonitor:
                 response.raise_for_status()
                 config_map = await response.json()
             current = Roster.of(config_map)
-            # A cluster that was restored from a backup of ours has our authority, too.
+            # Check the cluster ID, because a cluster restored from our backup has the same CA.
             if current.cluster_id == self.roster.cluster_id:
                 self.update(current, config_map["metadata"]["resourceVersion"])
                 return True

@@ -77,7 +77,7 @@ class StoreMembers:
         try:
             status = await self._maintenance.Status(rpc_pb2.StatusRequest(), timeout=STATUS_TIMEOUT)
         except grpc.aio.AioRpcError as error:
-            # It takes connections at once, and answers when it has heard from a leader.
+            # The store accepts connections immediately, but responds only once it knows a leader.
             return "no leader" if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED else "down"
         if status.isLearner:
             return "learner"

@@ -34,13 +34,13 @@ LIST_SECONDS = 30.0
 OPEN_SECONDS = 5.0
 """Seconds to wait for a server to accept a watch."""
 CHANNEL_OPTIONS = (
-    # Of the names that every replica's certificate has.
+    # Use one of the host names that every replica's certificate contains.
     ("grpc.ssl_target_name_override", credentials.API_HOST_NAMES[-1]),
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_receive_message_length", -1),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 2_000),
-    # A server that is gone is noticed although it never says so.
+    # Keepalives detect a server that is gone without closing the connection.
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 2_000),
     ("grpc.http2.ping_timeout_ms", 2_000),  # else 60 s, which count where a ping is on its way

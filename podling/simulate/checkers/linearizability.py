@@ -174,8 +174,8 @@ def _search(operations: Sequence[Operation], model: Model, limit: float = math.i
             return _Search(True, step.order(), step.state, seen.size)
         if seen.size > limit:
             return _Search(None, best.order(), best.state, seen.size)
-        # All that follow are noted before the first is followed, so that detours over operations
-        # of unknown outcome are seen to be detours.
+        # Record all successors before exploring the first, so that detours through operations with
+        # unknown outcome are recognized as redundant.
         following = list[_Step]()
         for number in _candidates(operations, count, step.done):
             operation = operations[number]

@@ -279,7 +279,7 @@ class _Replay:
         requests = list[Any]()
         saw = self._seen.get(revision, {})
         for operation in self._unknown.candidates(revision, saw):
-            # Of equal requests it does not matter which.
+            # Equal requests are interchangeable, so only one of them is tried.
             if operation.request not in requests and self._fits(operation, revision):
                 requests.append(operation.request)
                 yield operation

@@ -123,7 +123,7 @@ class Evaluation:
             and kv.create_revision <= (request.max_create_revision or kv.create_revision)
         ]
         if request.sort_order == SortOrder.NONE and not _is_filtered(request) and request.limit > 0:
-            # etcd reads no more than it needs then, and sorts that.
+            # In this case etcd reads only as many keys as it needs, and sorts those.
             kvs = kvs[: request.limit + 1]
         target = ("key", "version", "create_revision", "mod_revision", "value")[request.sort_target]
         descending = request.sort_order == SortOrder.DESCEND

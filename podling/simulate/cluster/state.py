@@ -12,7 +12,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.simulate.traces import Trace
 
-#: Called after a change with the object as it was (None: it is new) and as it is (None: removed).
+#: Called after each change with the old object (None if new) and the new one (None if deleted).
 Observer = Callable[[Object | None, Object | None], None]
 
 UNOBSERVED = frozenset({"Lease", "Event"})

@@ -42,7 +42,7 @@ class Lost(Exception):
     """The connection broke or no response arrived, so the outcome of the request is unknown."""
 
 
-#: Asks something of a member; runs on its loop.
+#: A request to a member, which runs on that member's event loop.
 Call = Callable[[SimulatedServer], Awaitable[Any]]
 
 CALLS: Mapping[type, Callable[[Store, Any, Identity | None], Awaitable[Any]]] = {

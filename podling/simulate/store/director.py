@@ -24,7 +24,7 @@ from podling.simulate.store.workload import WORKLOAD
 from podling.simulate.store.world import World
 from podling.simulate.traces import Violation
 
-#: Everything that a schedule may say.
+#: All verbs that a schedule may use.
 VERBS: Mapping[str, Callable[..., None]] = {
     **FAULTS,
     **RECONFIGURING,
@@ -69,7 +69,8 @@ class Director:
             world.trace.fail("time goes on", str(error))
         finally:
             world.trace.note("end", f"after {world.time.callbacks} callbacks")
-            # What the dead still do when they are let go of is not part of the run.
+            # Take the outcome first: what dead processes do while being discarded is not part of
+            # the run.
             outcome = self._outcome()
             world.time.close()
             if collecting:

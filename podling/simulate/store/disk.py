@@ -373,7 +373,8 @@ class LoopWorker:
         except BaseException as raised:  # noqa: BLE001 - reported to the job's submitter
             error = raised
         finally:
-            # What the job submits stands behind it, and a crash in it finds it under way no more.
+            # Pop only now, so jobs that it submits queue behind it and a crash in `done` does not
+            # rerun it.
             self._jobs.popleft()
         done(error)
 

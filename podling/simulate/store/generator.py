@@ -359,7 +359,7 @@ class _Maker:
 
 
 Made = list[tuple[float, str, Details]]
-#: Weight, and what makes the events, by name.
+#: By name: the weight of a kind of event, and the function that generates it.
 Table = Mapping[str, tuple[float, Callable[[_Maker], Made]]]
 
 WORK: Table = {

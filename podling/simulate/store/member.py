@@ -264,7 +264,7 @@ class Member:
             self._dependencies.trace.fail(
                 "members do not exit unexpectedly", f"{self.name}: {text}"
             )
-        # At the next turn, so that the caller may return.
+        # End on the next loop iteration, so that the caller can return.
         loop.call_soon(self.end)
 
     def _may_end_by(self, error: BaseException) -> bool:

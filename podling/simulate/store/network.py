@@ -35,7 +35,7 @@ Ts = TypeVarTuple("Ts")
 _STEP = 1e-6
 """Minimum seconds between arrivals on one link, because the loop does not order equal timers."""
 
-#: A way between members: (sender, receiver).
+#: A directed link between members: (sender, receiver).
 Way = tuple[int, int]
 
 

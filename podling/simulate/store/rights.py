@@ -73,7 +73,7 @@ class Rights:
             case auth.AuthEnableRequest():
                 return replace(self, enabled=True)
             case auth.AuthDisableRequest():
-                # Tokens end with it; it does not matter of which password they were.
+                # Disabling auth invalidates all tokens, whichever password they were issued for.
                 passwords = {name: _next(each) for name, each in self.passwords.items()}
                 return replace(self, enabled=False, passwords=passwords)
             case auth.UserAddRequest(name, hashed):

@@ -77,7 +77,7 @@ def _all_delivered(world: World) -> bool:
 
 def _all_stopped(world: World) -> bool:
     for member in world.members.values():
-        # One that was removed may have been about to come back.
+        # A removed member may have been about to restart.
         if member.started and member.loop is not None:
             member.started = False
             member.loop.create_task(member.stop(), name="stop")

@@ -82,7 +82,7 @@ class Watching:
 
     def _receiver(self, attempt: int) -> Callable[[WatchResponse], None]:
         def receive(response: WatchResponse) -> None:
-            # What an old stream says after all is of no interest any more.
+            # Ignore late responses from an earlier stream.
             if attempt == self._attempt:
                 self._take(response)
 

@@ -23,7 +23,7 @@ ROOT = "root"
 
 FIRST_REVISION = 1
 
-#: What the role `root` is said to have.
+#: The permission that is reported for the role `root`.
 ROOT_PERMISSION = Permission(PermissionType.READWRITE, b"", NO_END)
 
 

@@ -73,7 +73,7 @@ def _check_put(
 ) -> None:
     auth.check_write(who, request.key)
     if request.lease:
-        # Or the key would die with a lease that its writer cannot revoke.
+        # Otherwise the key would be deleted with a lease that its writer cannot revoke.
         check_lease_writable(auth, leases, who, request.lease)
     if request.prev_kv:
         auth.check_read(who, request.key)

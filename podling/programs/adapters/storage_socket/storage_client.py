@@ -220,7 +220,7 @@ class Calls(asyncio.Protocol):
         """
         if self._transport is None or self._transport.is_closing():
             raise Unavailable("the store has gone")
-        # Numbers come again after 2**32 calls; none of these waits for its answer that long.
+        # Call numbers wrap after 2**32 calls. No call waits that long for its response.
         self._last = number = (self._last + 1) & 0xFFFFFFFF
         loop = asyncio.get_running_loop()
         future: asyncio.Future[bytes] = loop.create_future()
@@ -321,4 +321,4 @@ class SocketWatch:
                 return WatchBatch(*messages.watch_part(payload))
             if kind == Kind.ERROR:
                 raise messages.storage_error(payload)
-            # Progress was requested; what says so is the next part.
+            # This acknowledges a progress request. The progress itself arrives in the next part.

@@ -48,7 +48,7 @@ def serving_files(settings: ApiServerSettings, clock: WallClock) -> TlsFiles:
 
 def _made(settings: ApiServerSettings, clock: WallClock) -> Files:
     settings.cert_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-    # Servers that start at once make one authority, not several.
+    # The lock makes servers that start at the same time generate one CA instead of several.
     with locked(settings.cert_dir / LOCK):
         return _make(settings, clock)
 

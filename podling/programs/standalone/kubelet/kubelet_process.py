@@ -26,7 +26,7 @@ from podling.programs.standalone.kubelet.kubelet_settings import Flags, settings
 def run(layout: Layout, flags: Flags) -> int:
     """Run the kubelet until SIGTERM or SIGINT, and return the exit code. Raises LauncherError."""
     config, access = settings(layout, flags, system_wall_clock)
-    # Each would remove the other's pods as orphans.
+    # Two kubelets with one root directory would each remove the other's pods as orphans.
     lock = try_lock(config.root_directory / "kubelet.lock")
     if lock is None:
         raise SettingsError(f"--root-dir: another kubelet is using {config.root_directory}")

@@ -41,7 +41,7 @@ def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate:
             return made
         signer = Authority.create(f"podling-store-{settings.name}", clock)
         urls = (*settings.listen_clients, *settings.advertised_clients)
-        # First, because the other two say that all is there.
+        # Write the CA first, because the other two files mark the generation as complete.
         write_private(folder / "client-ca.crt", signer.pem)
         signer.issue(_subject(settings.name, urls), made.certificate, made.key)
     return made

@@ -35,7 +35,7 @@ KINDS: Mapping[type, tuple[type, str]] = {
     str: (str, "text; in quotes, if it looks like something else"),
 }
 
-#: Section (or none) and key.
+#: The position of a flag in the file: its section ("" for none) and its key.
 Place = tuple[str, str]
 
 

@@ -77,7 +77,7 @@ def _config(
 ) -> ReplicaConfig:
     described = members.get(identity.member_id)
     if described is None or (described.name != settings.name and not settings.join):
-        # The flags describe another beginning; what is on disk names the others.
+        # The flags describe a different initial cluster, so the other members come from the disk.
         members = {identity.member_id: Member(settings.name, _own_urls(settings))}
     return ReplicaConfig(
         name=settings.name,
