@@ -32,7 +32,9 @@ def random_word(length: int) -> str:
 
 
 def system_rng() -> random.Random:
-    """An rng seeded by the system, for jitter and tie-breaking outside simulations."""
+    """Return a random generator seeded by the system, for jitter and tie-breaking outside
+    simulations.
+    """
     return random.Random(secrets.randbits(64))
 
 

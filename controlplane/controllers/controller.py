@@ -152,7 +152,7 @@ class Controller(ABC):
 
 
 def _is_of(reference: Object, kind: Kind) -> bool:
-    """Whether the reference is to an object of that kind, in whichever version."""
+    """Return whether an owner reference points to an object of `kind`, in any API version."""
     if reference.get("kind") != kind.kind:
         return False
     return str(reference.get("apiVersion", "")).rpartition("/")[0] == kind.group

@@ -98,7 +98,7 @@ class ExpectedWrites:
 
 
 def _is_refusal(error: Failure) -> bool:
-    """Whether the write is known not to have happened."""
+    """Return whether `error` proves that the write was rejected and did not happen."""
     return isinstance(error, ApiError) and error.code != HTTPStatus.GATEWAY_TIMEOUT
 
 

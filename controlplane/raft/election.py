@@ -54,7 +54,9 @@ def _request_votes(raft: Raft, term: int, *, pre: bool, force: bool) -> None:
 
 
 def in_lease(raft: Raft, request: VoteRequest) -> bool:
-    """Whether to ignore a candidate because the leader is alive (paper, section 6, end)."""
+    """Return whether to ignore a vote request because the leader is alive (paper, end of section
+    6).
+    """
     hears_leader = raft.leader != NONE and raft.election_elapsed < raft.config.election_ticks
     return hears_leader and not request.force
 

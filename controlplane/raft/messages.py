@@ -62,7 +62,7 @@ class Refusal(IntEnum):
     CHANGED = 1
     """The configuration that the change was based on is no longer in force."""
     PENDING = 2
-    """Another change of membership is under way."""
+    """Another membership change is in progress."""
     LEARNER_BEHIND = 3
     """A learner to be promoted is still too far behind the leader's log."""
     INVALID = 4
@@ -180,7 +180,9 @@ class TimeoutNow(Message):
 
 @dataclass(frozen=True, slots=True)
 class TransferRequest(Message):
-    """A follower requests a leadership transfer to `target` (`NONE`: the most up to date)."""
+    """A follower's request to transfer leadership to `target` (`NONE`: the most up-to-date
+    voter).
+    """
 
     target: int
 

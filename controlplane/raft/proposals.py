@@ -58,7 +58,7 @@ def handle_propose_request(raft: Raft, request: ProposeRequest) -> None:
 def refuse(
     raft: Raft, request: ProposeRequest | ProposeConfiguration, reason: Refusal = Refusal.NOT_NOW
 ) -> None:
-    """Notify the sender that nothing was appended."""
+    """Tell the sender of a forwarded request that the leader appended nothing."""
     raft.send(ProposeRefused(raft.id, request.sender, raft.term, request.request, reason))
 
 

@@ -91,7 +91,7 @@ class RawNode:
         """The member's state. Others may only read it, as tests and `describe` do."""
         self._number = 0
         self._writing = 0
-        """Number of the last Ready that has something to write."""
+        """The sequence number of the last Ready that has something to persist."""
         self._persisted = 0
         self._last_hard_state = stored.hard_state
         self._last_configuration = self.raft.configuration

@@ -20,7 +20,9 @@ from podling.controlplane.raft.state import Raft, Role
 
 
 def maybe_commit(raft: Raft) -> None:
-    """LEADER: commit what a majority has, if it is of this term (paper, section 5.4.2)."""
+    """As leader, commit the entries that a majority has, if they are of this term (paper,
+    5.4.2).
+    """
     acknowledged = {member: each.match_index for member, each in raft.progress.items()}
     index = committed_index(raft.configuration, acknowledged)
     if raft.log.matches(index, raft.term) and raft.log.commit_to(index):

@@ -61,7 +61,7 @@ class DriverDependencies:
     changes: PendingChange
     roster: Roster
     numbered_from: int
-    """Requests to leaders are numbered above this."""
+    """Requests forwarded to a leader get numbers above this one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,7 +32,7 @@ class Persister:
         self._held: list[Ready] = []
         self._busy = False
         self._began = 0.0
-        """Event loop time at which the write under way was begun."""
+        """The event loop time at which the current write began."""
         self._overdue = False
         """Whether the write was already overdue at the previous call of `hangs`."""
         self._failed = False

@@ -42,7 +42,7 @@ class Proposal:
 
     sequence: int
     data: bytes
-    """The command in its envelope."""
+    """The proposed command, wrapped in the envelope that identifies its proposal."""
     future: "asyncio.Future[object]"
     deadline: float
     """The deadline, on the event loop's clock."""

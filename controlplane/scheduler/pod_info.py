@@ -119,7 +119,7 @@ class PodAffinity(NamedTuple):
 
 
 class PodClaim(NamedTuple):
-    """A claim that the pod names, or that is created for it alone."""
+    """A volume or resource claim that the pod names, or an ephemeral one created for it."""
 
     name: str
     """The claim's name; empty for a ResourceClaim that has not been created yet."""

@@ -181,7 +181,9 @@ class VolumeBinder:
         return volume is not None
 
     def _has_lost(self, claim: Object, chosen: Object) -> bool:
-        """Whether the volume is gone, or has changed since it was chosen and is not the claim's."""
+        """Return whether the chosen volume is gone, or has changed and is not bound to the
+        claim.
+        """
         found = self._volumes.get(meta.name(chosen))
         if found is None:
             return True

@@ -116,7 +116,7 @@ class NoLeader(StoreError):
 
 
 class LeaderChanged(StoreError):
-    """The read was not served before leadership moved on."""
+    """Leadership changed before the read was served."""
 
     status = "UNAVAILABLE"
     text = "etcdserver: leader changed"
@@ -198,13 +198,13 @@ class AuthFailed(StoreError):
 
 
 class NoPasswordUser(StoreError):
-    """A user without a password cannot log in with one. etcd has no status of its own for it."""
+    """A user without a password tried to log in with one. etcd has no dedicated status for this."""
 
     text = "auth: authentication failed, password was given for no password user"
 
 
 class PasswordTooLong(StoreError):
-    """bcrypt looks at the first 72 bytes only. etcd has no status of its own for it."""
+    """The password exceeds the 72 bytes that bcrypt uses. etcd has no dedicated status for this."""
 
     text = "bcrypt: password length exceeds 72 bytes"
 

@@ -80,7 +80,7 @@ class InitialCheck:
         )  # fmt: skip
 
     async def stop(self) -> None:
-        """There is nothing to release."""
+        """Do nothing, because there are no resources to release."""
 
     async def _differs(self, own: rq.HashKVResponse, peer: int) -> bool | None:
         """Return whether a peer's checksum differs, or None, after a warning, if they cannot be

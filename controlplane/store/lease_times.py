@@ -38,7 +38,7 @@ class LeaseTimes:
         *,
         timeout: float,
     ) -> None:
-        """`timeout` bounds the search for a leader that answers, in seconds."""
+        """`timeout` limits the search for a responding leader, in seconds."""
         self._replica = replica
         self._machine = machine
         self._proposer = proposer

@@ -33,7 +33,7 @@ _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
 
 
 def refusal_of(error: replica_errors.ReplicaError) -> errors.StoreError:
-    """The client-facing error for an error of the replica."""
+    """Convert an error of the replica into the store error that clients see."""
     return _ERRORS.get(type(error), errors.Timeout)()
 
 

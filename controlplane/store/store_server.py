@@ -40,7 +40,7 @@ class StoreServerConfig:
     replica: ReplicaConfig
     store: StoreConfig = field(default_factory=StoreConfig)
     listener: ListenerConfig | None = None
-    """None: only this process uses the store."""
+    """The listener for etcd clients, or None if only this process uses the store."""
 
 
 def _loop_time() -> float:

@@ -32,7 +32,7 @@ from podling.kube.cel.functions import (
 )  # fmt: skip
 
 _SHIPPED = ("strings", "lists", "math", "sets", "optional")
-"""The library's own extensions that Kubernetes has, too."""
+"""The CEL library's own extensions that Kubernetes also enables."""
 
 
 @cache

@@ -158,7 +158,7 @@ class Informer:
         return found
 
     def encoded(self, key: str) -> bytes | None:
-        """The object as JSON."""
+        """Return the cached object with this key as JSON bytes, or None."""
         return self._cache.encoded(key)
 
     def labels(self, key: str) -> Mapping[str, str] | None:
@@ -213,7 +213,7 @@ class Informer:
         return revision
 
     def mark_stale(self) -> None:
-        """Keep the objects, but be `synced` only after the next list."""
+        """Keep the cached objects, but report `synced` only after the next list has completed."""
         self._synced.clear()
 
     def clear(self) -> None:

@@ -71,7 +71,9 @@ class ObjectCache:
         return [self._views.get(key) or self._keep_view(key) for key in keys]
 
     def previous(self, key: str) -> Object | None:
-        """A view of the object as it was before the last change, if that change was about it."""
+        """Return the object as it was before the cache's last change, if that change was to
+        `key`.
+        """
         return self._view_of(self._previous.get(key))
 
     def _view_of(self, entry: Entry | None) -> Object | None:

@@ -64,7 +64,9 @@ class PartitionedInformers(InformerFactory):
 
 
 class _Partitions:
-    """An informer for each value of the field. Implements `reflector.Sink`."""
+    """The informers of one shared watch, one for each value of the field. Implements
+    `reflector.Sink`.
+    """
 
     def __init__(self, kind: Kind, field: str) -> None:
         self.field = field

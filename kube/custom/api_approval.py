@@ -16,7 +16,7 @@ _PAGE = "https://github.com/kubernetes/enhancements/pull/1111"
 
 
 class Approval(NamedTuple):
-    """The state of the annotation, as the condition reports it."""
+    """The state of a CRD's `api-approved.kubernetes.io` annotation, as its condition reports it."""
 
     status: str
     reason: str

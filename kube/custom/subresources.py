@@ -17,9 +17,9 @@ class ScaleError(ValueError):
 
 
 def scale_of(obj: Object, paths: Mapping[str, str]) -> Object:
-    """The `autoscaling/v1` Scale of an object. `paths` are the definition's `subresources.scale`.
+    """Return the `autoscaling/v1` Scale of an object. Raises ScaleError.
 
-    Raises ScaleError.
+    `paths` is the CRD's `subresources.scale`.
     """
     selector_path = paths.get("labelSelectorPath")
     status = {"replicas": _read(obj, paths["statusReplicasPath"], int) or 0}

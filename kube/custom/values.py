@@ -307,7 +307,9 @@ def _merge_all(outcome: _Outcome, results: list[_Outcome], path: _Path) -> None:
 
 
 def _same(left: Any, right: Any) -> bool:
-    """Whether two values are the same JSON: Python takes 1, 1.0 and True for equal."""
+    """Return whether two values are the same JSON. Python alone would treat 1, 1.0 and True as
+    equal.
+    """
     return left == right and _json(left) == _json(right)
 
 

@@ -78,9 +78,8 @@ class SelectableFields:
         )
 
     def parse(self, text: str) -> FieldSelector:
-        """Parse, and refuse fields that objects of the kind cannot be selected by.
-
-        Raises SelectorError.
+        """Parse a field selector, rejecting fields that this kind does not support. Raises
+        SelectorError.
         """
         selector = parse(text)
         for name, _, _ in selector.requirements:

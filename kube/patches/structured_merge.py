@@ -81,7 +81,7 @@ def _compare(
 
 
 def _parts_before(was: Any, value: Any, field: Field, find: Find) -> Mapping[str, Any] | None:
-    """The parts of the old state of a granular value; None if that is a leaf."""
+    """Return the children of a granular value's old state, or None if the old state is a leaf."""
     if type(was) is dict and type(value) is dict:
         return was
     before = parts(was, field, find)

@@ -38,7 +38,7 @@ class Evaluator:
         return False
 
     def is_charged(self, new: Object, old: Object | None, subresource: str) -> bool:
-        """Whether a write may change what is used; `old` is None for a creation."""
+        """Return whether a write may change the quota usage. `old` is None for a create."""
         return old is None and not subresource
 
     def missing(self, required: Iterable[str], obj: Object) -> str:

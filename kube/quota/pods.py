@@ -84,7 +84,9 @@ def _named(requests: ResourceList, limits: ResourceList) -> ResourceList:
 
 
 def _is_foreign(resource: str) -> bool:
-    """Whether it is an extended resource, such as `example.com/device`, or devices of a class."""
+    """Return whether `resource` is an extended resource (`example.com/device`) or a device
+    class.
+    """
     is_native = "/" not in resource or "kubernetes.io/" in resource
     return not is_native or resource.startswith(_DEVICE_CLASS)
 

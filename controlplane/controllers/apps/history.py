@@ -56,7 +56,9 @@ def plan(owner: Object, revisions: Sequence[Object], hash_label: str) -> History
 
 
 def _has_template(revision: Object, template: Object) -> bool:
-    """Whether a revision is of this template, even if another release has stored it."""
+    """Return whether a ControllerRevision holds this template, even if another release stored
+    it.
+    """
     match revision.get("data"):
         case {"spec": {"template": dict(own)}}:
             return pod_templates.are_equivalent(own, template)

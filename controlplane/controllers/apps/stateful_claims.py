@@ -57,7 +57,9 @@ def owner_references(stateful_set: Object, pod: Object, claim: Object) -> list[O
 
 
 def is_stale(pod_name: str, claim: Object) -> bool:
-    """Whether the claim waits to be deleted with an earlier pod of that name."""
+    """Return whether the claim is waiting to be garbage collected with an earlier pod of that
+    name.
+    """
     return meta.is_deleting(claim) or any(
         one.get("kind") == kinds.POD.kind and one.get("name") == pod_name
         for one in meta.owner_references(claim)

@@ -75,7 +75,7 @@ def is_finished(job: Object) -> bool:
 
 
 def to_count(job: Object, pods: Sequence[Object], now: float) -> list[Object]:
-    """The pods that a plan would count now."""
+    """Return the Job's pods that the next plan would add to its succeeded and failed counts."""
     tally = Tally(job, pods)
     return [*tally.succeeded, *tally.failed, *_killed(tally, _early_end(job, tally, now))]
 

@@ -109,7 +109,7 @@ class OwnerLookup:
 
 
 def _is_elsewhere(owner: Node | None, namespace: str) -> bool:
-    """Whether the owner is known to lie in another namespace."""
+    """Return whether the owner is known to be in a different namespace."""
     return owner is not None and meta.split_key(owner.key)[0] not in ("", namespace)
 
 

@@ -155,7 +155,7 @@ class Membership:
 
 
 def configuration_of(membership: Membership) -> Configuration:
-    """These members as a Raft configuration."""
+    """Return the Raft configuration (voters and learners) of a membership."""
     return Configuration(
         membership.voters, learners=membership.learners, context=encode(membership)
     )

@@ -43,7 +43,7 @@ class PendingChange:
 
     @property
     def waiting(self) -> Change | None:
-        """The change that is to be submitted."""
+        """The membership change that is waiting to be submitted to Raft, if any."""
         change = self._change
         return change if change is not None and not change.term else None
 

@@ -103,7 +103,7 @@ class Domains:
     counts: Mapping[str, int]
     least: int
     itself: int
-    """1 if the pod matches its own constraint."""
+    """1 if the pod matches its own topology spread constraint, otherwise 0."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -72,7 +72,7 @@ class Mvcc:
         self._history: dict[int, tuple[Event, ...]] = {}
         self._changes: list[Event] = []
         self._swept = 0
-        """The sweep has dealt with all revisions below this one."""
+        """The compaction sweep has processed all revisions below this one."""
         self._pins = 0
 
     def put(self, key: bytes, value: bytes, lease: int) -> KeyValue | None:
@@ -119,7 +119,7 @@ class Mvcc:
         return [kv for kv in deleted if kv is not None]
 
     def commit(self) -> tuple[Event, ...]:
-        """End the transaction under way; return its events, all of the new `revision`."""
+        """End the current transaction and return its events, which all have the new `revision`."""
         if not self._changes:
             return ()
         events = tuple(self._changes)
