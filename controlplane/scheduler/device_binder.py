@@ -60,7 +60,7 @@ class _Assumed:
     """The newest resourceVersion that a write may have replaced. A write whose outcome is not
     known cannot take effect once the claim is newer."""
     failed: asyncio.TimerHandle | None = None
-    """The timer that drops the assumed claim some time after its last write failed."""
+    """The timer that drops the assumed allocation some time after its last write failed."""
 
 
 class DeviceBinder:

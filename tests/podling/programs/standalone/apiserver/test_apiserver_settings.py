@@ -70,12 +70,15 @@ def test_an_address_is_published_as_the_other_servers_write_it(flag: str) -> Non
         ({"secure_port": 0}, "--secure-port: 0 is not a valid port"),
         ({"service_cluster_ip_range": "10.0.0.1/24"}, "--service-cluster-ip-range"),
         ({"service_cluster_ip_range": "10.0.0.0/30"}, "must have at least 8 addresses"),
-        ({"tls_cert_file": "c"}, "--tls-cert-file needs --tls-private-key-file"),
+        ({"tls_cert_file": "c"}, "--tls-cert-file also needs --tls-private-key-file"),
         (
             {"tls_cert_file": "c", "tls_private_key_file": "k"},
             "--tls-cert-file needs --client-ca-file",
         ),
-        ({"kubelet_client_key": "k"}, "--kubelet-client-key needs --kubelet-client-certificate"),
+        (
+            {"kubelet_client_key": "k"},
+            "--kubelet-client-key also needs --kubelet-client-certificate",
+        ),
         (
             {"kubelet_client_key": "k", "kubelet_client_certificate": "c"},
             "needs --kubelet-certificate-authority",

@@ -74,10 +74,10 @@ def test_every_flag_can_be_in_a_file(file: Path) -> None:
     expected = {}
     for flag in dataclasses.fields(StoreFlags):
         key, inside = flag.name.replace("_", "-"), content
-        if flag.metadata["section"] == "Security between members":
+        if flag.metadata["section"] == "Peer TLS":
             inside = content.setdefault("peer-transport-security", {})
             key = key.removeprefix("peer-")
-        elif flag.metadata["section"] == "Security towards clients":
+        elif flag.metadata["section"] == "Client TLS":
             inside = content.setdefault("client-transport-security", {})
         value = {bool: not flag.default, int: 7, str: flag.name}[type(flag.default)]
         inside[key] = expected[flag.name] = value
