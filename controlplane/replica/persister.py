@@ -32,7 +32,7 @@ class Persister:
         self._held: list[Ready] = []
         self._busy = False
         self._began = 0.0
-        """Event loop time at which the write under way was begun."""
+        """The event loop time at which the current write began."""
         self._overdue = False
         """Whether the write was already overdue at the previous call of `hangs`."""
         self._failed = False
@@ -102,7 +102,7 @@ class Persister:
         state: HardState | None = None
         for ready in batch:
             if ready.snapshot is not None:
-                # Entries before it are void; only the hard state matters.
+                # The snapshot supersedes the earlier entries, so only the hard state is kept.
                 jobs.append(self._writer.reset(ready.hard_state or state, ready.snapshot.index))
                 entries, state = [], None
             if ready.entries:

@@ -28,7 +28,7 @@ _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
 
 
 def refusal_of(error: replica_errors.ReplicaError) -> errors.StoreError:
-    """The client-facing error for an error of the replica."""
+    """Convert an error of the replica into the store error that clients see."""
     return _ERRORS.get(type(error), errors.Timeout)()
 
 
@@ -52,7 +52,7 @@ class Proposer:
         if len(command) > self._config.max_request_bytes:
             raise errors.RequestTooLarge
         if user is not None:
-            # The client cannot shorten its identity, so that does not count.
+            # The client cannot shorten its identity, so that does not count toward the size limit.
             command = commands.encode(OnBehalf(user, request))
         if commands.version_of(command) > self._machine.cluster_version:
             await self._capable(commands.version_of(command))

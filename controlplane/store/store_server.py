@@ -40,7 +40,7 @@ class StoreServerConfig:
     replica: ReplicaConfig
     store: StoreConfig = field(default_factory=StoreConfig)
     listener: ListenerConfig | None = None
-    """None: only this process uses the store."""
+    """The listener for etcd clients, or None if only this process uses the store."""
 
 
 def _loop_time() -> float:
@@ -102,7 +102,7 @@ class StoreServer:
 
     async def start(self) -> None:
         """Start the member. Raises DataDirectoryError, or OSError if an address cannot be bound."""
-        # The store first: it must not miss that its replica begins to lead.
+        # Start the store first, so that it cannot miss its replica becoming leader.
         await self.store.start()
         await self.replica.start()
         self.store.auth.forget_old_tokens(self.replica.status().last_index)

@@ -52,7 +52,7 @@ class Informer:
         self._changing = False
         self._states: dict[str, list[Object]] = {}
         """The cached result of `states` for the change that subscribers are being notified of."""
-        #: What `read` has complained about: reader and key -> resourceVersion.
+        #: The objects that `read` has logged as unreadable: (reader, key) -> resourceVersion.
         self._unreadable: dict[tuple[object, str], str] = {}
 
     @property
@@ -158,7 +158,7 @@ class Informer:
         return found
 
     def encoded(self, key: str) -> bytes | None:
-        """The object as JSON."""
+        """Return the cached object with this key as JSON bytes, or None."""
         return self._cache.encoded(key)
 
     def labels(self, key: str) -> Mapping[str, str] | None:
@@ -188,7 +188,7 @@ class Informer:
         """The keys that have one of `values` in an index, each once."""
         return self._cache.by_any(name, values)
 
-    # What follows is the reflector's `Sink`.
+    # The methods below implement the reflector's `Sink`.
 
     async def replace(self, pages: AsyncGenerator[ObjectList, None]) -> str:
         entries: dict[str, Entry] = {}
@@ -213,7 +213,7 @@ class Informer:
         return revision
 
     def mark_stale(self) -> None:
-        """Keep the objects, but be `synced` only after the next list."""
+        """Keep the cached objects, but report `synced` only after the next list has completed."""
         self._synced.clear()
 
     def clear(self) -> None:

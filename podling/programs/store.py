@@ -1,6 +1,6 @@
-"""The process of one replica's store: Raft, the log, the keys, and nothing else.
+"""The process of one replica's store, which runs only Raft, the log and the key-value state.
 
-It is apart from the API server so that consensus does not wait for whatever clients ask there.
+It is separate from the API server, so that consensus never waits for API requests.
 """
 
 from pathlib import Path
@@ -36,7 +36,7 @@ from podling.programs.adapters.storage_socket.storage_server import Service, Sto
 
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
-"""Of what every process has: the API server hands out the store's metrics with its own."""
+"""The prefix of the store's process metrics, which the API server serves next to its own."""
 
 
 class LostData(LauncherError):
@@ -52,10 +52,12 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 
 
 def _check_log(data: Path, cluster: Cluster) -> None:
-    """A replica that has forgotten what it acknowledged could have others forget it, too."""
+    """Raise LostData if the WAL is gone: the replica could make others lose acknowledged writes
+    too.
+    """
     if any((data / "wal").glob("*.wal")):
         return
-    # An older copy of the log is no remedy among several replicas: it forgets writes just the same.
+    # With several replicas, restoring an older copy of the log would forget writes just the same.
     if cluster.machine is not None:
         remedy = (
             f"Run `podling machine remove {cluster.machine.name}` on another machine with a "
@@ -141,8 +143,8 @@ def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:
         return PeerTls.from_files(
             layout.certificate("ca"), layout.certificate(name), layout.key(name)
         )
-    # Members come and go, so they cannot be known by name. They have an authority of their own,
-    # as kubeadm's etcd has, which only replicas can derive; backdated, for a clock that is off.
+    # Members come and go, so they cannot be authorized by name. Like kubeadm's etcd they have their
+    # own CA, which only replicas can derive. It is backdated to tolerate clock skew.
     authority = Authority.of_secret(
         "podling-peers", layout.key("ca").read_bytes(), lambda: system_wall_clock() - PEER_BACKDATE
     )

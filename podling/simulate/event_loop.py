@@ -56,7 +56,7 @@ class VirtualTime:
 
         Its clock starts at `origin` and runs `rate` times as fast as true time.
         """
-        # What is missing of the interface would reach outside.
+        # The abstract methods that are not implemented are those that do real I/O.
         loop = VirtualLoop(self, name, rate, origin)  # type: ignore[abstract]
         self._loops.append(loop)
         return loop
@@ -99,7 +99,7 @@ class VirtualTime:
     def _run_next(self) -> "VirtualLoop":
         self.callbacks += 1
         if self.callbacks - self._moved_at > STALL:
-            raise Stuck(f"time stands still at {self.now:.6f}: {self._ready[0][1]!r} goes on")
+            raise Stuck(f"time stands still at {self.now:.6f}: {self._ready[0][1]!r} keeps running")
         loop, handle = self._ready.popleft()
         loop.run(handle)
         return loop
@@ -110,7 +110,7 @@ class VirtualTime:
         """
         timers = self._timers
         if not timers:
-            raise Stuck("nothing is left that could happen")
+            raise Stuck("no callbacks or timers are left")
         self.now = max(self.now, timers[0][0])
         self._moved_at = self.callbacks
         while timers and timers[0][0] <= self.now:
@@ -118,7 +118,7 @@ class VirtualTime:
             if handle.cancelled():
                 continue
             if loop.time() < handle.when():
-                # The clock was slowed down since.
+                # The loop's clock was slowed down after the timer was set, so it is not due yet.
                 self.at(loop.true_time(handle.when()), loop, handle)
             else:
                 self._ready.append((loop, handle))
@@ -256,7 +256,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         context: Context | None = None,
     ) -> "asyncio.Task[T]":
         task: asyncio.Task[T] = asyncio.Task(coro, loop=self, name=name, context=context)
-        # Held until it is done: what is collected in the middle would still do something.
+        # Keep tasks until they are done, because garbage collecting one would run its cleanup code.
         if len(self._tasks) >= self._prune_at:
             self._tasks = [each for each in self._tasks if not each.done()]
             self._prune_at = max(64, 2 * len(self._tasks))

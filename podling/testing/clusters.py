@@ -1,4 +1,4 @@
-"""The clusters of one test process: made when first asked for, gone when it ends."""
+"""The clusters of one test process, created on first use and removed when the process ends."""
 
 import contextlib
 import os
@@ -17,25 +17,27 @@ from podling.testing.cluster import TestCluster
 
 
 class Clusters:
-    """Makes clusters in folders of their own, each tied to the life of this process."""
+    """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
 
     def __init__(self) -> None:
-        # Every fork server inherits the read end; the kernel closes the write end with us, ...
+        # Every fork server inherits the read end. The kernel closes the write end when we exit, ...
         self._read, write = os.pipe()
         self._write: int | None = write
-        # ... and not with the last worker that a test forked and forgot.
+        # ... and children close their copy, so a worker that a test forked cannot keep it open.
         os.register_at_fork(after_in_child=self._cut_tether)
         self._shared: dict[ClusterSpec, TestCluster] = {}
         self._failed: dict[ClusterSpec, LauncherError] = {}
 
     def shared(self, replicas: int = 1, nodes: int = 1, **options: Any) -> TestCluster:
-        """The one cluster of that size that tests share; raises LauncherError.
+        """Return the cluster of this size that tests share. Raises LauncherError.
 
         `options` are further fields of `ClusterSpec`, such as `hollow_nodes`.
         """
         size = ClusterSpec(replicas, nodes, **options)
         if size in self._failed:  # the next test need not wait as long to hear the same
-            raise LauncherError(f"it did not start for an earlier test: {self._failed[size]}")
+            raise LauncherError(
+                f"the cluster failed to start for an earlier test: {self._failed[size]}"
+            )
         if size not in self._shared:
             try:
                 self._shared[size] = self._make(size)
@@ -46,7 +48,7 @@ class Clusters:
 
     @contextlib.contextmanager
     def fresh(self, replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator[TestCluster]:
-        """A cluster for one test."""
+        """Yield a new cluster for one test, and remove it afterwards."""
         cluster = self._make(ClusterSpec(replicas, nodes, **options))
         try:
             yield cluster
@@ -54,7 +56,7 @@ class Clusters:
             cluster.remove()
 
     def close(self) -> None:
-        """End the shared clusters; one that does not end by itself is killed."""
+        """Stop the shared clusters. One that does not stop by itself is killed."""
         with contextlib.ExitStack() as stack:
             stack.callback(os.close, self._read)
             stack.callback(self._cut_tether)
@@ -68,9 +70,10 @@ class Clusters:
             self._write = None
 
     def _make(self, spec: ClusterSpec) -> TestCluster:
-        # In a checkout this runs git. Nothing would remove the directory if we were killed then.
+        # In a checkout this runs git. Do it first: if we were killed then, the directory would
+        # leak.
         version.current()
-        # Short, because sockets live below it.
+        # Keep the path short, because Unix sockets are created below it.
         root = Path(tempfile.mkdtemp(prefix="podling-"))
         launcher = LocalCluster(Layout.at(root), ids.system_rng(), _quiet)
         cluster = TestCluster(launcher, self._read, ids.system_rng())
@@ -83,4 +86,4 @@ class Clusters:
 
 
 def _quiet(_: str) -> None:
-    """Progress is for the command line."""
+    """Discard a progress message, which is only useful on the command line."""

@@ -56,7 +56,9 @@ def plan(owner: Object, revisions: Sequence[Object], hash_label: str) -> History
 
 
 def _has_template(revision: Object, template: Object) -> bool:
-    """Whether a revision is of this template, even if another release has stored it."""
+    """Return whether a ControllerRevision holds this template, even if another release stored
+    it.
+    """
     match revision.get("data"):
         case {"spec": {"template": dict(own)}}:
             return pod_templates.are_equivalent(own, template)
@@ -163,7 +165,8 @@ class History:
         try:
             return await self._client.create(kinds.CONTROLLER_REVISION, revision)
         except AlreadyExists:
-            # Ours, if the cache is merely behind; another template's, if the hash has a twin.
+            # The existing revision is ours if the cache is only behind, or another's on a hash
+            # collision.
             name, namespace = meta.name(revision), meta.namespace(revision)
             found = await self._client.get(kinds.CONTROLLER_REVISION, name, namespace)
             if meta.is_controlled_by(found, owner) and found.get("data") == revision["data"]:

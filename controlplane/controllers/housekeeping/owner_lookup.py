@@ -49,8 +49,8 @@ class OwnerLookup:
         self._graph = graph
         self._served = served
         self._removed = RemovedKinds(context)
-        #: By where they were looked up, since a uid that is absent here may live elsewhere. None
-        #: ever comes back: uids are not used again.
+        #: Keyed by where the owner was looked up, since a UID that is absent in one place may exist
+        #: in another. An absent owner never comes back, because UIDs are not reused.
         self._absent = _Recent()
         self._reported = _Recent()
 
@@ -109,7 +109,7 @@ class OwnerLookup:
 
 
 def _is_elsewhere(owner: Node | None, namespace: str) -> bool:
-    """Whether the owner is known to lie in another namespace."""
+    """Return whether the owner is known to be in a different namespace."""
     return owner is not None and meta.split_key(owner.key)[0] not in ("", namespace)
 
 

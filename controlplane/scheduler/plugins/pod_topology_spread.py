@@ -103,7 +103,7 @@ class Domains:
     counts: Mapping[str, int]
     least: int
     itself: int
-    """1 if the pod matches its own constraint."""
+    """1 if the pod matches its own topology spread constraint, otherwise 0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,7 +158,7 @@ class PodTopologySpread(Plugin[Spread]):
     def score(self, state: Spread, nodes: Sequence[NodeInfo]) -> list[float] | None:
         if not state.preferred:
             return None
-        # Constraints of its own rule out nodes that lack a label; the defaults take what there is.
+        # A pod's own constraints rule out nodes that lack a topology label. The defaults do not.
         scored = nodes
         if state.pod.spread:
             scored = [node for node in nodes if _has_labels(node, state.preferred)]

@@ -97,7 +97,7 @@ class Evaluation:
         if isinstance(request, LeaseRevokeRequest):
             self._delete([kv for kv in self._living(b"\0", NO_END) if kv.lease == request.id])
             return LeaseRevokeResponse(self.revision)
-        raise TypeError(f"no request that the model knows: {request}")
+        raise TypeError(f"the model does not support this request: {request}")
 
     def _living(self, key: bytes, range_end: bytes, revision: int = 0) -> list[KeyValue]:
         if revision > self._records.revision:
@@ -123,7 +123,7 @@ class Evaluation:
             and kv.create_revision <= (request.max_create_revision or kv.create_revision)
         ]
         if request.sort_order == SortOrder.NONE and not _is_filtered(request) and request.limit > 0:
-            # etcd reads no more than it needs then, and sorts that.
+            # In this case etcd reads only as many keys as it needs, and sorts those.
             kvs = kvs[: request.limit + 1]
         target = ("key", "version", "create_revision", "mod_revision", "value")[request.sort_target]
         descending = request.sort_order == SortOrder.DESCEND

@@ -73,7 +73,7 @@ class Rights:
             case auth.AuthEnableRequest():
                 return replace(self, enabled=True)
             case auth.AuthDisableRequest():
-                # Tokens end with it; it does not matter of which password they were.
+                # Disabling auth invalidates all tokens, whichever password they were issued for.
                 passwords = {name: _next(each) for name, each in self.passwords.items()}
                 return replace(self, enabled=False, passwords=passwords)
             case auth.UserAddRequest(name, hashed):
@@ -98,7 +98,7 @@ class Rights:
                 kept = {at: kind for at, kind in self.permissions[role].items() if at != (key, end)}
                 return self.with_permissions(role, kept)
             case _:
-                raise TypeError(f"no change of users: {request}")
+                raise TypeError(f"not an auth change: {request}")
 
     def with_password(self, user: str, hashed: bytes) -> "Rights":
         before = self.passwords.get(user, Password(b"", 0))

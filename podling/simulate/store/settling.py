@@ -53,7 +53,7 @@ async def _write_at(world: World, member: Member) -> None:
         if await world.clients.do("final", member, request) is not None:
             return
         await asyncio.sleep(RETRY)
-    world.trace.fail("all is well without faults", f"{member.name} takes no writes")
+    world.trace.fail("the store recovers without faults", f"{member.name} does not accept writes")
 
 
 def _all_started(world: World) -> bool:
@@ -77,7 +77,7 @@ def _all_delivered(world: World) -> bool:
 
 def _all_stopped(world: World) -> bool:
     for member in world.members.values():
-        # One that was removed may have been about to come back.
+        # A removed member may have been about to restart.
         if member.started and member.loop is not None:
             member.started = False
             member.loop.create_task(member.stop(), name="stop")
@@ -88,5 +88,7 @@ async def _until(world: World, condition: Callable[[World], bool], what: str) ->
     deadline = world.time.now + SETTLING
     while not condition(world):
         if world.time.now > deadline:
-            world.trace.fail("all is well without faults", f"not in {SETTLING} s: {what}")
+            world.trace.fail(
+                "the store recovers without faults", f"not true within {SETTLING} s: {what}"
+            )
         await asyncio.sleep(RETRY)

@@ -1,6 +1,6 @@
-"""Validated settings of `podling apiserver`. Pure: no file is read, no address bound.
+"""The validated settings of `podling apiserver`. No file is read and no address is bound.
 
-Names and meanings are kube-apiserver's (Kubernetes reference, "kube-apiserver").
+The names and meanings are those of kube-apiserver (Kubernetes reference, "kube-apiserver").
 """
 
 import ipaddress
@@ -14,12 +14,12 @@ from podling.programs.standalone.apiserver.authentication_flags import Authentic
 
 PORT_MAX = 0xFFFF
 SERVICES_MIN = 8
-"""Addresses that the range of Services has at least; kube-apiserver's figure."""
+"""The minimum number of addresses in the Service IP range, the same as in kube-apiserver."""
 
 
 @dataclass(frozen=True, slots=True)
 class ApiServerFlags:
-    """What the command line says, unchecked."""
+    """The command-line flags of `podling apiserver`, before validation."""
 
     etcd_servers: str
     etcd_cafile: str = ""
@@ -46,7 +46,9 @@ class ApiServerFlags:
 
 @dataclass(frozen=True, slots=True)
 class Files:
-    """A certificate, its key, and the authority that the other side must have. PEM."""
+    """The PEM files of one side of a TLS connection: certificate, key, and the CA to verify the
+    peer.
+    """
 
     certificate: Path | None
     key: Path | None
@@ -55,21 +57,23 @@ class Files:
 
 @dataclass(frozen=True, slots=True)
 class ApiServerSettings:
-    """Flags that go together."""
+    """The validated settings of `podling apiserver`."""
 
     etcd: tuple[Url, ...]
     etcd_tls: Files | None
-    """None: in the clear."""
+    """The TLS files for connecting to etcd, or None for plaintext."""
     bind_address: str
     port: int
     advertise_address: str
     cert_dir: Path
     serving: Files
-    """No certificate: one is made. No authority: one is made, and a kubeconfig for it."""
+    """The serving TLS files. A missing certificate is generated, and so is a missing CA with a
+    kubeconfig.
+    """
     kubelet_client: Files | None
     service_range: str
     event_ttl: float
-    """Seconds, as all durations here."""
+    """The lifetime of Events. Like all durations here, it is in seconds."""
     compaction_interval: float
     not_ready_toleration: int
     unreachable_toleration: int
@@ -78,7 +82,7 @@ class ApiServerSettings:
 
 
 def settings(flags: ApiServerFlags) -> ApiServerSettings:
-    """Raises SettingsError and UrlError."""
+    """Validate the flags and return the settings. Raises SettingsError and UrlError."""
     etcd = etcd_urls.parse("etcd-servers", flags.etcd_servers, sockets=True)
     if not etcd:
         raise SettingsError("--etcd-servers: there must be at least one URL")
@@ -86,7 +90,7 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         raise SettingsError("--etcd-servers must all be https, or all http")
     _check_address("bind-address", flags.bind_address)
     if not 0 < flags.secure_port <= PORT_MAX:
-        raise SettingsError(f"--secure-port: {flags.secure_port} is no port")
+        raise SettingsError(f"--secure-port: {flags.secure_port} is not a valid port")
     _check_range("service-cluster-ip-range", flags.service_cluster_ip_range)
     flags.authentication.check()
     return ApiServerSettings(
@@ -127,8 +131,8 @@ def _serving(flags: ApiServerFlags) -> Files:
     )
     if pair[0] and not flags.client_ca_file:
         raise SettingsError(
-            "--tls-cert-file needs --client-ca-file beside it, to verify the certificates of "
-            "clients; or leave both out, and they are made"
+            "--tls-cert-file needs --client-ca-file to verify the certificates of clients; omit "
+            "both to have them generated"
         )
     return Files(*pair, flag_values.path(flags.client_ca_file))
 
@@ -142,7 +146,7 @@ def _kubelet_client(flags: ApiServerFlags) -> Files | None:
         return None
     if not flags.kubelet_certificate_authority:
         raise SettingsError(
-            "--kubelet-client-certificate needs --kubelet-certificate-authority beside it"
+            "--kubelet-client-certificate needs --kubelet-certificate-authority too"
         )
     return Files(*pair, flag_values.path(flags.kubelet_certificate_authority))
 
@@ -156,7 +160,9 @@ def _files(
 
 
 def _advertised(flags: ApiServerFlags) -> str:
-    """Where other components find this server, in the form that all servers publish."""
+    """Return the address that this server advertises, in the canonical form that all servers
+    publish.
+    """
     bound = ipaddress.ip_address(flags.bind_address)
     if flags.advertise_address:
         _check_address("advertise-address", flags.advertise_address)

@@ -74,10 +74,10 @@ def test_every_flag_can_be_in_a_file(file: Path) -> None:
     expected = {}
     for flag in dataclasses.fields(StoreFlags):
         key, inside = flag.name.replace("_", "-"), content
-        if flag.metadata["section"] == "Security between members":
+        if flag.metadata["section"] == "Peer TLS":
             inside = content.setdefault("peer-transport-security", {})
             key = key.removeprefix("peer-")
-        elif flag.metadata["section"] == "Security towards clients":
+        elif flag.metadata["section"] == "Client TLS":
             inside = content.setdefault("client-transport-security", {})
         value = {bool: not flag.default, int: 7, str: flag.name}[type(flag.default)]
         inside[key] = expected[flag.name] = value
@@ -97,16 +97,16 @@ def test_an_empty_file_leaves_the_defaults(file: Path) -> None:
     [
         ("color: red", "there is no flag color here"),
         ("client-transport-security: {color: red}", "no flag client-transport-security.color"),
-        ("cert-file: a", "cert-file belongs into the section client-transport-security or peer-"),
-        ("peer-cert-file: a", "peer-cert-file belongs into the section"),
+        ("cert-file: a", "cert-file belongs in the section client-transport-security or peer-"),
+        ("peer-cert-file: a", "peer-cert-file belongs in the section"),
         ("5: red", "there is no flag 5 here"),
         ("config-file: a", "there is no flag config-file here"),
         ("name: a\nname: b", 'line 2: key "name" already set'),
-        ("corrupt-check-time: 1s\nexperimental-corrupt-check-time: 1s", "by two names"),
+        ("corrupt-check-time: 1s\nexperimental-corrupt-check-time: 1s", "under two names"),
         ("name: 5", "name must be text; in quotes"),
         ("name: [a]", "name must be text"),
         ("auto-compaction-retention: 1", "auto-compaction-retention must be text; in quotes"),
-        ("log-outputs: [5]", "log-outputs must be a list of texts"),
+        ("log-outputs: [5]", "log-outputs must be a list of strings"),
         ("heartbeat-interval: '100'", "heartbeat-interval must be a number"),
         ("heartbeat-interval: true", "heartbeat-interval must be a number"),
         ("heartbeat-interval: 1.5", "heartbeat-interval must be a number"),

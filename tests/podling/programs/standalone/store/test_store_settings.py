@@ -82,7 +82,7 @@ def test_a_cluster_goes_over_to_tls_url_by_url() -> None:
     going = checked(**both)
     assert [url.secure for url in going.listen_peers] == [False, True]
     assert going.peer_tls is not None
-    assert "members are served in the clear at http://10.0.0.1:2379" in going.warnings[0]
+    assert "members are served without TLS at http://10.0.0.1:2379" in going.warnings[0]
 
 
 def test_the_check_at_the_start_is_a_flag_or_a_feature_gate() -> None:
@@ -103,7 +103,7 @@ def test_serving_others_in_the_clear_is_warned_of() -> None:
         listen_client_urls="http://0.0.0.0:2379", advertise_client_urls="http://10.0.0.1:2379"
     )
     (warning,) = open_to_all.warnings
-    assert "in the clear at http://0.0.0.0:2379" in warning
+    assert "without TLS at http://0.0.0.0:2379" in warning
 
 
 def test_a_token_that_all_know_is_warned_of() -> None:
@@ -112,7 +112,7 @@ def test_a_token_that_all_know_is_warned_of() -> None:
         "initial_advertise_peer_urls": "https://10.0.0.1:2380",
     }
     (warning,) = checked(peer_auto_tls=True, **urls).warnings
-    assert "choose one, and keep it secret" in warning
+    assert "choose your own, and keep it secret" in warning
     assert not checked(peer_auto_tls=True, initial_cluster_token="ours", **urls).warnings
 
 
@@ -150,7 +150,7 @@ def test_flags_that_scripts_give_by_habit_are_taken_and_said_to_have_no_effect()
         ({"heartbeat_interval": 0}, "--heartbeat-interval must be more than 0"),
         ({"snapshot_count": -1}, "--snapshot-count must be more than 0"),
         ({"max_txn_ops": 0}, "--max-txn-ops must be more than 0"),
-        ({"max_request_bytes": 64 * 1024**2}, "--max-request-bytes=67108864 is too much"),
+        ({"max_request_bytes": 64 * 1024**2}, "--max-request-bytes=67108864 is too large"),
         ({"watch_progress_notify_interval": "soon"}, "'soon' is not a duration"),
         ({"logger": "mine"}, "--logger: 'mine' is not one of zap, capnslog"),
         ({"log_outputs": ","}, "--log-outputs: there must be at least one"),
@@ -169,8 +169,8 @@ def test_flags_that_scripts_give_by_habit_are_taken_and_said_to_have_no_effect()
         ({"client_cert_auth": True}, "--client-cert-auth is given, but no URL is for https"),
         ({"auto_tls": True}, "--auto-tls is given, but no URL is for https"),
         ({"peer_auto_tls": True}, "--peer-auto-tls is given, but no URL is for https"),
-        (SECURE | {"key_file": ""}, "--cert-file needs --key-file"),
-        (SECURE | {"cert_file": ""}, "--key-file needs --cert-file"),
+        (SECURE | {"key_file": ""}, "--cert-file also needs --key-file"),
+        (SECURE | {"cert_file": ""}, "--key-file also needs --cert-file"),
         (SECURE | {"cert_file": "", "key_file": ""}, "give both, or --auto-tls"),
         (SECURE | {"client_cert_auth": True}, "--client-cert-auth needs --trusted-ca-file"),
         (SECURE_PEERS | {"peer_trusted_ca_file": ""}, "--peer-trusted-ca-file is missing"),
