@@ -51,7 +51,7 @@ class CollectorConfig:
     max_pause: float = 0.015
     """Longest allowed full collection. If one would take longer, its objects are frozen instead."""
     interval: float = 10.0
-    """Time between checks for a due full collection. None is due without new allocations."""
+    """Minimum time between checks for whether new allocations call for a full collection."""
     patience: float = 10.0
     """Longest time that a due full collection waits for an idle moment."""
 

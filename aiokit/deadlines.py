@@ -39,7 +39,7 @@ class Deadlines:
 
 
 class _Timeout:
-    """The context manager of one timeout. The timeout has expired if it is no longer pending."""
+    """The context manager of one timeout. If it is missing from `pending` on exit, it expired."""
 
     __slots__ = ("_cancelling", "_pending", "task")
 

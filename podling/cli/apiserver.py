@@ -90,13 +90,15 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
     "--kubelet-certificate-authority",
     default="",
     metavar="FILE",
-    help="CA bundle that verifies the serving certificates of kubelets.",
+    help="CA bundle that verifies the serving certificates of kubelets. It is required with "
+    "--kubelet-client-certificate, and ignored without it.",
 )
 @click.option(
     "--kubelet-client-certificate",
     default="",
     metavar="FILE",
-    help="Client certificate to present to kubelets, for logs and exec.",
+    help="Client certificate to present to kubelets, for logs and exec (default: none, and "
+    "kubelets are contacted over plain HTTP).",
 )
 @click.option(
     "--kubelet-client-key",

@@ -52,7 +52,8 @@ def _command(verb: str, done: str, help_text: str) -> None:
 _command(
     "kill",
     "killed",
-    "Kill TARGET with SIGKILL. It stays down until `podling up`, unless the cluster is supervised.",
+    "Kill TARGET with SIGKILL. A replica or node stays down until `podling up`, unless the cluster "
+    "is supervised. A pod's containers are restarted according to its restartPolicy.",
 )
 _command(
     "pause",
@@ -89,7 +90,7 @@ def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
     type=click.FloatRange(0, 100),
     default=0,
     metavar="PERCENT",
-    help="Percentage of packets to drop (default: 0).",
+    help="Percentage of packets to drop in each direction; --by delays the rest (default: 0).",
 )
 @click.pass_obj
 def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> None:

@@ -80,7 +80,8 @@ def up(
 
     On an existing cluster, this starts the processes that are not running, and restarts those that
     run an earlier version of Podling. The cluster remembers its settings. Those whose help says
-    what a change restarts can be changed later; all others are fixed when it is created.
+    what a change restarts can be changed later, as can all --oidc-* options, which are replaced as
+    a group. All others are fixed when it is created.
     """
     layout: Layout = context.obj
     given = given_settings(context, options)

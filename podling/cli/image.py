@@ -39,8 +39,9 @@ def image() -> None:
     """Manage the images that pods run.
 
     Nodes pull images from registries and run containers in the image's file system, except at the
-    isolation level "process". At every level, `map` can make an image name run a program of this
-    machine instead, with nothing to build or pull.
+    isolation level "process", where pods are plain processes (`podling doctor` shows the level).
+    At every level, `map` can make an image name run a program of this machine instead, with nothing
+    to build or pull.
     """
 
 
@@ -105,13 +106,13 @@ def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
 @image.command(context_settings={"ignore_unknown_options": True})
 @directory
 @click.argument("name")
-@click.argument("options", nargs=-1, type=click.UNPROCESSED)
+@click.argument("options", nargs=-1, metavar="[SCANNER_OPTIONS]...", type=click.UNPROCESSED)
 @click.pass_obj
 def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
     """Scan image NAME for vulnerabilities with the installed Trivy or Grype.
 
-    OPTIONS are passed to the scanner, and its exit status is returned. Example: podling image scan
-    web:1 --severity HIGH --exit-code 1
+    Trivy is used if both are installed. SCANNER_OPTIONS are passed to the scanner, and its exit
+    status is returned. Example: podling image scan web:1 --severity HIGH --exit-code 1
     """
     scanner = next(filter(shutil.which, SCANNERS), None)
     if scanner is None:
@@ -149,7 +150,8 @@ class _MapCommand(click.Command):
     "--user",
     default="",
     metavar="UID[:GID]",
-    help="Run containers as this user unless they name one, like USER in a Dockerfile.",
+    help="Run containers as this user unless they name one, like USER in a Dockerfile "
+    "(default: the user that runs the node).",
 )
 @click.option(
     "--path",

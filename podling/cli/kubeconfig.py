@@ -24,7 +24,8 @@ from podling.cluster.layout import Layout
 @click.option(
     "--name",
     metavar="NAME",
-    help="Name of the merged context (default: podling, or podling-NAME for another --dir NAME).",
+    help="Name of the merged context (default: derived from --dir, such as podling for "
+    "~/.podling and podling-test for ~/test).",
 )
 @click.pass_obj
 def kubeconfig(layout: Layout, merge: bool, name: str | None) -> None:

@@ -73,7 +73,7 @@ class _KubeletCommand(click.Command):
             raise click.UsageError(_with_origin(ctx, error.format_message()), ctx) from None
 
 
-@click.command(cls=_KubeletCommand, context_settings={"show_default": True})
+@click.command(cls=_KubeletCommand)
 @directory
 @click.option(
     "--config",
@@ -86,6 +86,7 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--container-runtime-endpoint",
     default="unix:///run/containerd/containerd.sock",
+    show_default=True,
     metavar="URL",
     help="CRI socket of containerd, CRI-O or `podling runtime`.",
 )
@@ -93,6 +94,7 @@ class _KubeletCommand(click.Command):
     "--cgroup-driver",
     type=click.Choice(["cgroupfs", "systemd"]),
     default="cgroupfs",
+    show_default=True,
     help="Cgroup driver of the runtime. It must match the runtime's own setting.",
 )
 @click.option(
@@ -121,6 +123,7 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--port",
     default=10250,
+    show_default=True,
     type=click.IntRange(0, 65535),
     metavar="PORT",
     help="Port of the kubelet API, which serves logs, exec and statistics.",
@@ -140,12 +143,14 @@ class _KubeletCommand(click.Command):
     "--root-dir",
     type=DIRECTORY,
     default="/var/lib/kubelet",
+    show_default=True,
     help="Directory for the volumes and state of pods.",
 )
 @click.option(
     "--log-dir",
     type=DIRECTORY,
     default="/var/log",
+    show_default=True,
     help="Directory in which container logs are written, below pods/ and containers/.",
 )
 @click.option(
@@ -162,12 +167,14 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--cluster-domain",
     default="cluster.local",
+    show_default=True,
     metavar="DOMAIN",
     help="DNS domain of the cluster, used in the search paths of pods.",
 )
 @click.option(
     "--resolv-conf",
     default="/etc/resolv.conf",
+    show_default=True,
     metavar="FILE",
     help="Resolver configuration on which that of pods is based.",
 )
@@ -180,6 +187,7 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--max-pods",
     default=110,
+    show_default=True,
     type=click.IntRange(1),
     metavar="N",
     help="Maximum number of pods on this node.",
@@ -187,6 +195,7 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--pod-max-pids",
     default=4096,
+    show_default=True,
     type=click.IntRange(-1),
     metavar="N",
     help="Maximum number of processes in each pod; -1 means no limit.",
@@ -194,12 +203,14 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--container-log-max-size",
     default="10Mi",
+    show_default=True,
     type=size,
     help="Size at which a container's log file is rotated.",
 )
 @click.option(
     "--container-log-max-files",
     default=5,
+    show_default=True,
     type=click.IntRange(2),
     metavar="N",
     help="Maximum number of log files to keep for each container.",
@@ -207,12 +218,14 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--container-log-monitor-interval",
     default="10s",
+    show_default=True,
     type=duration,
     help="How often to check whether container logs need rotating.",
 )
 @click.option(
     "--image-gc-high-threshold",
     default=85,
+    show_default=True,
     type=PERCENT,
     metavar="PERCENT",
     help="Disk usage at which unused images are removed; 100 turns this off.",
@@ -220,6 +233,7 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--image-gc-low-threshold",
     default=80,
+    show_default=True,
     type=PERCENT,
     metavar="PERCENT",
     help="Disk usage down to which unused images are removed.",
@@ -227,24 +241,28 @@ class _KubeletCommand(click.Command):
 @click.option(
     "--minimum-image-ttl-duration",
     default="2m",
+    show_default=True,
     type=duration,
     help="Minimum age of an unused image before it may be removed.",
 )
 @click.option(
     "--image-maximum-gc-age",
     default="0s",
+    show_default=True,
     type=duration,
     help="Remove images that have been unused for this long; 0s turns this off.",
 )
 @click.option(
     "--shutdown-grace-period",
     default="30s",
+    show_default=True,
     type=duration,
     help="How long to delay a shutdown of the machine so that pods can stop; 0s does not delay it.",
 )
 @click.option(
     "--shutdown-grace-period-critical-pods",
     default="10s",
+    show_default=True,
     type=duration,
     help="The part of --shutdown-grace-period that is reserved for critical pods.",
 )
@@ -252,7 +270,8 @@ class _KubeletCommand(click.Command):
     "--eviction-hard",
     metavar="THRESHOLDS",
     help="Thresholds at which pods are evicted at once, such as "
-    "memory.available<100Mi,nodefs.available<10% (default: those of Kubernetes).",
+    "nodefs.available<10% (default: memory.available<100Mi, nodefs.available<200Mi, "
+    "nodefs.inodesFree<2000 and pid.available<1%).",
 )
 @click.option(
     "--eviction-soft",
@@ -271,18 +290,22 @@ class _KubeletCommand(click.Command):
     "--eviction-minimum-reclaim",
     default="",
     metavar="LIST",
-    help="How much to free beyond a threshold once it is crossed, such as memory.available=100Mi.",
+    help="How much to free beyond a threshold once it is crossed, such as memory.available=100Mi "
+    "(default: nothing more).",
 )
 @click.option(
     "--eviction-max-pod-grace-period",
     default=0,
+    show_default=True,
     type=click.IntRange(0),
     metavar="SECONDS",
-    help="Maximum termination grace period of a pod that a soft threshold evicts.",
+    help="Maximum termination grace period of a pod that a soft threshold evicts; 0 allows "
+    "only one second.",
 )
 @click.option(
     "--eviction-pressure-transition-period",
     default="5m",
+    show_default=True,
     type=duration,
     help="How long the Node keeps a pressure condition after the pressure has ended.",
 )

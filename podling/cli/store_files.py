@@ -62,7 +62,7 @@ def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wa
     "--entries",
     metavar="FROM:TO",
     callback=_entry_range,
-    help="List the entries of the log between these indexes.",
+    help="List the log entries from index FROM through index TO. Either may be omitted.",
 )
 @click.option(
     "-o",
@@ -228,7 +228,8 @@ def status(file: Path, write_out: str) -> None:
     "--bump-revision",
     default=0,
     metavar="N",
-    help="Increase the revision by N, so that no client has seen a later one (default: 0).",
+    help="Increase the revision by N, so that no client has seen a later one. Needs "
+    "--mark-compacted (default: 0).",
 )
 @click.option(
     "--mark-compacted",

@@ -22,7 +22,7 @@ class ProbeError(Exception):
         self.status = status
         """The HTTP status code; 0 if there was no response."""
         self.message = message or text
-        """The error message of the server, if it sent one."""
+        """The error message of the server, or `text` if it sent none."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -49,7 +49,7 @@ class CreationSettings:
         "local",
         Section.CONTROL_PLANE,
         "Profile of heartbeats and timeouts: short ones for one machine, longer ones for several "
-        "machines, or those of upstream Kubernetes.",
+        "machines, or those of upstream Kubernetes. With --advertise, the default is 'machines'.",
         choices=sorted(PROFILES),
     )
     network: str = setting(
@@ -57,7 +57,7 @@ class CreationSettings:
         Section.NETWORK,
         "Address range of pods and Services. A private /16 gives each pod a network namespace and "
         "needs root; 'loopback' gives each pod a loopback address; 'auto' picks a private range "
-        "where that works.",
+        "where that works, and 'loopback' elsewhere.",
         metavar="auto|loopback|CIDR",
         current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
     )
@@ -162,7 +162,7 @@ class Settings:
         "",
         Section.MACHINES,
         "Directory that all machines mount at the same path. It backs the StorageClass "
-        "podling-shared.",
+        "podling-shared (default: none, so that class works only on a single machine).",
         path="directory",
     )
     static_tokens: str = setting(

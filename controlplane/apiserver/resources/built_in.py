@@ -101,7 +101,11 @@ def built_in(config: StrategyConfig) -> list[Resource]:
 
 
 def unstored(handled: Collection[Kind]) -> list[Resource]:
-    """Return the built-in resources in `handled` that store no objects, such as reviews."""
+    """Return the resources of the built-in kinds in `handled`, without storage.
+
+    `handled` names the kinds whose requests a handler answers without storing an object, such as
+    reviews.
+    """
     rows = [
         *zip(kinds.rows().items(), kinds.BUILT_IN, strict=True),
         (("v1 Binding", {"verbs": ["create"]}), BINDING),

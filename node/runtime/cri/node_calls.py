@@ -35,8 +35,8 @@ class NodeCalls:
         """Return the runtime's status and handlers.
 
         If verbose, `info["capabilities"]` is JSON with `mount_namespace` (`root`, `user` or
-        `none`), `mount_namespace_reason` (why it is `none`), `cgroup_controllers` and
-        `cgroup_reason`.
+        `none`), `mount_namespace_reason` (why it is `none`), `cgroup_controllers`,
+        `cgroup_reason` and `levels` (the features that each isolation level lacks).
         """
         offered = levels.available(self._shim.capabilities, self._network.has_namespaces)
         response = cri.StatusResponse(

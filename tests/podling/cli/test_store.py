@@ -115,7 +115,12 @@ def test_help_has_the_flags_by_section() -> None:
     text = CliRunner().invoke(main, ["store", "-h"]).output
     sections = [line for line in text.splitlines() if line.endswith(":") and line[0] != " "]
     assert sections[:3] == ["Member:", "Clustering:", "Client TLS:"]
-    assert sections[-4:] == ["Taken without effect:", "Configuration:", "Other:", "Commands:"]
+    assert sections[-4:] == [
+        "Flags of etcd that are ignored, or refused unless set to etcd's default:",
+        "Configuration:",
+        "Other options:",
+        "Commands:",
+    ]
     assert "[default: etcd-cluster]" in text
     assert "--corrupt-check-time" in text and "--experimental" not in text
 

@@ -16,7 +16,7 @@ AUTHENTICATION = "Authentication"
 COMPACTION = "Auto compaction"
 OBSERVING = "Logs and metrics"
 DISASTER = "Corruption and recovery"
-WITHOUT_EFFECT = "Accepted for compatibility with etcd, but without effect"
+WITHOUT_EFFECT = "Flags of etcd that are ignored, or refused unless set to etcd's default"
 
 
 def _flag(default: Any, section: str, text: str, *aliases: str, secret: bool = False) -> Any:
@@ -64,8 +64,8 @@ class StoreFlags:
     quota_backend_bytes: int = _flag(
         0,
         MEMBER,
-        "Size of the data above which writes are refused with NOSPACE; 0 means 2 GiB, and -1 "
-        "no limit.",
+        "Size of the data above which writes are refused with NOSPACE; 0 (the default) means "
+        "2 GiB, and -1 no limit.",
     )
     max_request_bytes: int = _flag(1_572_864, MEMBER, "Maximum size of a client request, in bytes.")
     max_txn_ops: int = _flag(128, MEMBER, "Maximum number of operations in a transaction.")
@@ -138,7 +138,7 @@ class StoreFlags:
         "can act as a member.",
     )
     peer_cert_allowed_cn: str = _flag(
-        "", PEER_SECURITY, "Common name that the certificates of members must have."
+        "", PEER_SECURITY, "Common name that the certificates of members must have (default: any)."
     )
 
     auth_token: str = _flag(
@@ -172,7 +172,8 @@ class StoreFlags:
     listen_metrics_urls: str = _flag(
         "",
         OBSERVING,
-        "URLs on which to serve /metrics, /health, /livez, /readyz and /version over HTTP.",
+        "URLs on which to serve /metrics, /health, /livez, /readyz and /version over HTTP "
+        "(default: none).",
     )
     logger: str = _flag(
         "zap", OBSERVING, "Accepted for compatibility with etcd. There is only one log format."
@@ -226,4 +227,4 @@ class StoreFlags:
     enable_v2: bool = _absent(False, "The etcd v2 API is not served.")
     proxy: str = _absent("off", "There is no proxy mode.")
     wal_dir: str = _absent("", "The log is always in the data directory.")
-    discovery: str = _absent("", "List the members in --initial-cluster.")
+    discovery: str = _absent("", "There is no discovery; list the members in --initial-cluster.")
