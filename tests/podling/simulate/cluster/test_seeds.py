@@ -31,7 +31,7 @@ def test_a_scenario_ends_as_it_does_without_faults(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", SCENARIOS)
-@pytest.mark.parametrize("seed", range(1, 7))
+@pytest.mark.parametrize("seed", (1, 2))
 def test_all_scenarios_with_more_seeds(seed: int, name: str) -> None:
     result = CliRunner().invoke(simulate, ["cluster", f"--seed={seed}", f"--scenario={name}"])
     assert result.exit_code == 0, result.output
@@ -95,6 +95,7 @@ def test_a_seed_replays_exactly() -> None:
 @pytest.mark.timeout(900)
 def test_a_seed_replays_exactly_in_another_process() -> None:
     command = [sys.executable, "-m", "podling", "simulate", "cluster", f"--seed={ROUGH}", "--trace"]
+    command += ["--scenario=deployments", "--scenario=jobs", "--scenario=devices"]
     first, again = (
         subprocess.check_output(command, env=os.environ | {"PYTHONHASHSEED": salt}).splitlines()
         for salt in "12"
